@@ -1,4 +1,4 @@
-//! Asks the linker for a smaller release build, as far as this machine's linker and loader can do it.
+//! Asks the linker for a smaller binary, as far as this machine's linker and loader can do it.
 //!
 //! The options are not in `.cargo/config.toml`, which `cargo install --git` does not read.
 
@@ -15,7 +15,7 @@ fn main() {
     let is_native = env::var_os("HOST") == env::var_os("TARGET");
     // These are ELF linker options. Apple's linker rejects or ignores them.
     let is_linux = env::var("CARGO_CFG_TARGET_OS").is_ok_and(|os| os == "linux");
-    if is_native && is_linux && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+    if is_native && is_linux {
         for option in OPTIONS.into_iter().filter(|option| is_portable(option) && works(option) == Some(true))
         {
             println!("cargo::rustc-link-arg-bins={option}");

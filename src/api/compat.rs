@@ -1,19 +1,25 @@
 //! Small resources that PagerDuty's clients require: abilities, licences, priorities, vendors.
 
-use axum::extract::Path;
 use http::StatusCode;
+use pd_base::integration::IntegrationKind;
 use pd_domain::access::Access::Observe;
 use pd_domain::id::PriorityId;
+use pd_domain::vendor::VENDORS;
+use pd_wire::endpoints;
 use pd_wire::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
+use pd_wire::rest::envelope::Many;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::priority::Priority;
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::user::Role;
 use strum::VariantArray as _;
 
-use super::routes::Routes;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::contains;
 use crate::rest::reply;
+use crate::routes::Routes;
 
 /// PagerDuty's names of what this installation can do.
 const ABILITIES: [&str; 9] = [
@@ -39,10 +45,8 @@ const MISSING_ABILITIES: [&str; 6] = [
 ];
 
 /// What `pd` does not have and clients ask for in passing, with the name of each list.
-const EMPTY_LISTS: [(&str, &str); 19] = [
+const EMPTY_LISTS: [(&str, &str); 13] = [
     ("/addons", "addons"),
-    ("/business_services", "business_services"),
-    ("/escalation_policies/{id}/tags", "tags"),
     ("/event_orchestrations", "orchestrations"),
     ("/extension_schemas", "extension_schemas"),
     ("/extensions", "extensions"),
@@ -51,32 +55,26 @@ const EMPTY_LISTS: [(&str, &str); 19] = [
     ("/incidents/{id}/related_incidents", "related_incidents"),
     ("/response_plays", "response_plays"),
     ("/rulesets", "rulesets"),
-    ("/service_dependencies/technical_services/{id}", "relationships"),
     ("/status_pages", "status_pages"),
-    ("/tags", "tags"),
-    ("/teams/{id}/tags", "tags"),
     ("/users/{id}/sessions", "user_sessions"),
-    ("/users/{id}/tags", "tags"),
     ("/v3/schedules", "schedules"),
     ("/v3/schedules/{id}/rotations", "rotations"),
 ];
 
 pub(super) fn routes() -> Routes {
-    let empty = |routes: Routes, (path, name): (&'static str, &'static str)| {
+    let routes = Routes::default()
+        .add(endpoints::LIST_ABILITIES, abilities)
+        .add(endpoints::TEST_ABILITY, ability)
+        .add(endpoints::LIST_LICENSE_ALLOCATIONS, license_allocations)
+        .add(endpoints::LIST_LICENSES, licenses)
+        .add(endpoints::LIST_PRIORITIES, priorities)
+        .add(endpoints::GET_PRIORITY, priority)
+        .add(endpoints::LIST_VENDORS, vendors)
+        .add(endpoints::GET_VENDOR, vendor);
+    // These have no declaration, so that the OpenAPI document does not advertise features that pd lacks.
+    EMPTY_LISTS.into_iter().fold(routes, |routes, (path, name)| {
         routes.get(path, Observe, move |cx: RequestContext| async move { empty_list(&cx, name) })
-    };
-    EMPTY_LISTS
-        .into_iter()
-        .fold(Routes::default(), empty)
-        .get("/abilities", Observe, abilities)
-        .get("/abilities/{name}", Observe, ability)
-        .get("/license_allocations", Observe, license_allocations)
-        .get("/licenses", Observe, licenses)
-        .get("/priorities", Observe, priorities)
-        // An addition of `pd`, because `self` leads there.
-        .get("/priorities/{id}", Observe, priority)
-        .get("/vendors", Observe, vendors)
-        .get("/vendors/{id}", Observe, vendor)
+    })
 }
 
 fn empty_list(cx: &RequestContext, name: &str) -> Reply {
@@ -86,24 +84,24 @@ fn empty_list(cx: &RequestContext, name: &str) -> Reply {
     Ok(reply::json(StatusCode::OK, &body))
 }
 
-async fn abilities(_: RequestContext) -> Reply {
+async fn abilities(_: RequestContext) -> Reply<Abilities> {
     let abilities = ABILITIES.map(str::to_owned).to_vec();
-    Ok(reply::json(StatusCode::OK, &Abilities { abilities }))
+    Ok(Abilities { abilities })
 }
 
-async fn ability(_: RequestContext, Path(name): Path<String>) -> Reply {
+async fn ability(_: RequestContext, name: String) -> Reply<()> {
     match name.as_str() {
-        name if ABILITIES.contains(&name) => reply::no_content(),
+        name if ABILITIES.contains(&name) => Ok(()),
         name if MISSING_ABILITIES.contains(&name) => Err(Error::no_ability(name)),
-        name => Err(Error::not_found(format!("no ability called `{name}`"))),
+        name => Err(Error::not_found(format!("ability `{name}` not found"))),
     }
 }
 
-async fn licenses(cx: RequestContext) -> Reply {
-    reply::many(vec![license(&cx, Some(cx.state.users.len() as u64))?])
+async fn licenses(cx: RequestContext) -> Reply<Many<License>> {
+    Ok(Many(vec![license(&cx, Some(cx.state.users.len() as u64))?]))
 }
 
-async fn license_allocations(cx: RequestContext) -> Reply {
+async fn license_allocations(cx: RequestContext) -> Reply<Paged<LicenseAllocation>> {
     let (view, license) = (cx.view()?, license(&cx, None)?);
     let (users, page) = cx.query.page()?.take_page(cx.state.users.values());
     let allocations = users.iter().map(|user| LicenseAllocation {
@@ -111,7 +109,7 @@ async fn license_allocations(cx: RequestContext) -> Reply {
         license: license.clone(),
         allocated_at: user.created_at.to_iso(),
     });
-    reply::paged(allocations.collect(), page)
+    Ok(Paged::new(allocations.collect(), page))
 }
 
 /// The only licence: it is free, and for every user.
@@ -126,7 +124,7 @@ pub(super) fn license(cx: &RequestContext, users: Option<u64>) -> Result<License
             id,
         },
         name: "Everybody".to_owned(),
-        description: "every user of this installation".to_owned(),
+        description: "All users on this server".to_owned(),
         role_group: "FullUser".to_owned(),
         valid_roles: Role::VARIANTS.to_vec(),
         current_value: users,
@@ -135,29 +133,21 @@ pub(super) fn license(cx: &RequestContext, users: Option<u64>) -> Result<License
 }
 
 /// Most important first.
-async fn priorities(cx: RequestContext) -> Reply {
+async fn priorities(cx: RequestContext) -> Reply<Paged<Priority>> {
     let (priorities, page) = cx.query.page()?.take_page(cx.view()?.priorities());
-    reply::paged(priorities, page)
+    Ok(Paged::new(priorities, page))
 }
 
-async fn priority(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn priority(cx: RequestContext, id: String) -> Reply<One<Priority>> {
     let found =
         id.parse::<PriorityId>().ok().map(|key| cx.view().map(|view| view.priority(key))).transpose()?;
-    reply::one(found.flatten().ok_or_else(|| Error::unknown_id("priority", &id))?)
+    Ok(One(found.flatten().ok_or_else(|| Error::unknown_id("priority", &id))?))
 }
 
-/// Vendors whose integrations were tested with this API; an integration works without one.
-const VENDORS: [(&str, &str); 4] = [
-    ("Alertmanager", "https://prometheus.io/docs/alerting/latest/alertmanager/"),
-    ("Grafana", "https://grafana.com/"),
-    ("Sensu", "https://sensu.io/"),
-    ("Zabbix", "https://www.zabbix.com/"),
-];
-
 fn vendor_list(cx: &RequestContext) -> Result<Vec<Vendor>, Error> {
-    let view = cx.view()?;
-    let vendors = (0u64..).zip(VENDORS).map(|(n, (name, website))| {
-        let id = view.vendor_id(n).to_string();
+    let id_key = cx.id_key()?;
+    let vendors = VENDORS.into_iter().map(|vendor| {
+        let (id, name) = (vendor.id(id_key).to_string(), vendor.name);
         Vendor {
             head: Reference {
                 kind: "vendor".to_owned(),
@@ -168,7 +158,9 @@ fn vendor_list(cx: &RequestContext) -> Result<Vec<Vendor>, Error> {
             },
             name: name.to_owned(),
             description: None,
-            website_url: Some(website.to_owned()),
+            generic_service_type: if vendor.kind == IntegrationKind::Email { "email" } else { "api" }
+                .to_owned(),
+            website_url: vendor.website.map(str::to_owned),
             logo_url: None,
             thumbnail_url: None,
             integration_guide_url: None,
@@ -177,14 +169,14 @@ fn vendor_list(cx: &RequestContext) -> Result<Vec<Vendor>, Error> {
     Ok(vendors.collect())
 }
 
-async fn vendors(cx: RequestContext) -> Reply {
+async fn vendors(cx: RequestContext) -> Reply<Paged<Vendor>> {
     let query = cx.query.get("query").unwrap_or("");
     let wanted = vendor_list(&cx)?.into_iter().filter(|vendor| contains(&vendor.name, query));
     let (vendors, page) = cx.query.page()?.take_page(wanted);
-    reply::paged(vendors, page)
+    Ok(Paged::new(vendors, page))
 }
 
-async fn vendor(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn vendor(cx: RequestContext, id: String) -> Reply<One<Vendor>> {
     let found = vendor_list(&cx)?.into_iter().find(|vendor| vendor.head.id == id);
-    reply::one(found.ok_or_else(|| Error::unknown_id("vendor", &id))?)
+    Ok(One(found.ok_or_else(|| Error::unknown_id("vendor", &id))?))
 }

@@ -32,9 +32,7 @@ use tokio::sync::watch;
 use url::Url;
 use uuid::Uuid;
 
-use super::answers::Intake;
-use super::stream;
-use crate::TokenUses;
+use crate::token_uses::TokenUses;
 
 #[derive(Clone)]
 pub struct Deps {
@@ -44,8 +42,6 @@ pub struct Deps {
     pub notify: watch::Receiver<Arc<notify::state::State>>,
     /// Reads the same replica with its position; at least as recent.
     pub state_reader: Arc<dyn StateReader>,
-    /// Accepts clients of `GET /stream`.
-    pub subscriptions: stream::Subscriptions,
     pub archive: Arc<dyn Archive>,
     /// Events as they were received.
     pub events: Arc<dyn EventSource>,
@@ -70,8 +66,6 @@ pub struct Deps {
     pub recorder: Arc<dyn ActivityRecorder>,
     pub mail_relays: Arc<dyn MailRelays>,
     pub previews: Arc<dyn MessagePreviews>,
-    pub answers: Intake,
-    pub oidc: Option<Arc<crate::sign_in::oidc::Provider>>,
     /// Reads calendars.
     pub downloads: pd_channels::receivers::Downloads,
     /// Providers that pass on what people answered.
@@ -105,6 +99,8 @@ pub struct Settings {
     pub channels: BTreeSet<Channel>,
     /// The telephone numbers and mail addresses that messages come from.
     pub senders: BTreeMap<Channel, Vec<String>>,
+    /// What the configured providers require of addresses.
+    pub address_rules: pd_channels::AddressRules,
 }
 
 impl Default for Settings {
@@ -118,6 +114,7 @@ impl Default for Settings {
             on_call_contacts: false,
             channels: BTreeSet::from([Channel::Console, Channel::Webhook, Channel::Email]),
             senders: BTreeMap::new(),
+            address_rules: pd_channels::AddressRules::default(),
         }
     }
 }
@@ -240,7 +237,7 @@ pub enum DrillRequestError {
     /// Not possible in the current state.
     #[error("{0}")]
     Conflict(String),
-    #[error("no drill with the id {0}")]
+    #[error("drill {0} not found")]
     NotFound(String),
 }
 
@@ -251,10 +248,10 @@ pub enum SubmitError {
     #[error("the command could not be stored: {reason}")]
     Unavailable { reason: String, retry_after: Duration },
     /// Too many commands are waiting. The command was not stored; it can be sent again later.
-    #[error("too many requests are waiting")]
+    #[error("too many requests are queued")]
     Overloaded { retry_after: Duration },
     /// The command is durable but was not processed within the time that a client is kept waiting; or the store did not
     /// confirm in time that it is durable.
-    #[error("the command {id} was accepted and is not processed yet")]
+    #[error("command {id} was accepted but has not been processed yet")]
     Pending { id: Uuid },
 }

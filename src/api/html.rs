@@ -3,55 +3,51 @@
 use std::sync::LazyLock;
 
 use askama::Template;
+use axum::response::{Html, IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::{HeaderName, header};
+use http::{HeaderName, StatusCode, header};
 use sha2::{Digest as _, Sha256};
 
 /// Each page has its styles in it, so that it comes in one round trip.
-pub(crate) const STYLE: &str = include_str!("assets/page.css");
-pub(crate) const APP_STYLE: &str = include_str!("assets/app.css");
+pub const STYLE: &str = include_str!("assets/page.css");
 
 /// Loads the page of an incident again with its reader's time zone.
 pub(crate) const ZONE_SCRIPT: &str = "const url = new URL(location), zone = Intl.DateTimeFormat().resolvedOptions().timeZone; if (zone && url.searchParams.get('time_zone') !== zone) { url.searchParams.set('time_zone', zone); location.replace(url) }";
 
-/// What lets somebody see a page.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Reached {
-    /// Its address, of which no other site may learn. It loads nothing.
-    ByLink,
-    /// The same for a board, which has the app's script.
-    AsBoard,
-    /// A session, or nothing. Without a referrer, its forms would not say where they come from.
-    BySession,
+pub type Headers = [(HeaderName, &'static str); 5];
+
+/// A content security policy that allows these inline styles, and what `directives` adds.
+pub fn content_policy(styles: &[&str], directives: &str) -> String {
+    let styles = Vec::from_iter(styles.iter().map(|style| hash_source(style))).join(" ");
+    format!(
+        "default-src 'none'; style-src {styles}; frame-ancestors 'none'; form-action 'self'; base-uri 'none'; {directives}"
+    )
 }
 
-static POLICIES: LazyLock<[String; 2]> = LazyLock::new(|| {
-    let [style, app_style, script] = [STYLE, APP_STYLE, ZONE_SCRIPT]
-        .map(|text| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text))));
-    let shared = format!(
-        "default-src 'none'; style-src {style} {app_style}; frame-ancestors 'none'; form-action 'self'; base-uri 'none'"
-    );
-    [
-        format!("{shared}; script-src {script}"),
-        format!("{shared}; script-src 'self'; connect-src 'self'; img-src 'self'; manifest-src 'self'"),
-    ]
-});
+fn hash_source(inline: &str) -> String {
+    format!("'sha256-{}'", STANDARD.encode(Sha256::digest(inline)))
+}
 
-impl Reached {
-    pub(crate) fn headers(self) -> [(HeaderName, &'static str); 5] {
-        [
-            (header::CACHE_CONTROL, "no-store"),
-            (header::CONTENT_SECURITY_POLICY, &POLICIES[usize::from(self != Self::ByLink)]),
-            (header::REFERRER_POLICY, if self == Self::BySession { "same-origin" } else { "no-referrer" }),
-            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-            (header::X_FRAME_OPTIONS, "DENY"),
-        ]
-    }
+pub fn headers(content_policy: &'static str, referrer_policy: &'static str) -> Headers {
+    [
+        (header::CACHE_CONTROL, "no-store"),
+        (header::CONTENT_SECURITY_POLICY, content_policy),
+        (header::REFERRER_POLICY, referrer_policy),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::X_FRAME_OPTIONS, "DENY"),
+    ]
+}
+
+/// For a page whose URL is a secret: it loads nothing and sends no referrer.
+pub(crate) fn link_headers() -> Headers {
+    static POLICY: LazyLock<String> =
+        LazyLock::new(|| content_policy(&[STYLE], &format!("script-src {}", hash_source(ZONE_SCRIPT))));
+    headers(&POLICY, "no-referrer")
 }
 
 /// Templates escape HTML, but no marks of direction, which would turn around what follows them. These are spelled out.
-pub(crate) fn render(page: &impl Template) -> Result<String, String> {
+pub fn render(page: &impl Template) -> Result<String, String> {
     let is_mark = |c: char| matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     let html = page.render().map_err(|error| error.to_string())?;
     if !html.contains(is_mark) {
@@ -61,4 +57,39 @@ pub(crate) fn render(page: &impl Template) -> Result<String, String> {
         .chars()
         .map(|c| if is_mark(c) { c.escape_unicode().to_string() } else { c.to_string() })
         .collect())
+}
+
+/// A page with one text, and perhaps one button.
+#[derive(Template)]
+#[template(path = "answer_notice.html")]
+pub struct Notice {
+    pub(crate) heading: &'static str,
+    pub(crate) text: String,
+    /// Its text, and the fields that it sends.
+    pub(crate) button: Option<(&'static str, Vec<(&'static str, String)>)>,
+    /// Its text and its address. An installed app has no button to go back.
+    pub(crate) way_on: Option<Box<(&'static str, String)>>,
+}
+
+impl Notice {
+    pub fn new(heading: &'static str, text: impl Into<String>) -> Self {
+        Self { heading, text: text.into(), button: None, way_on: None }
+    }
+
+    pub fn leading_to(self, label: &'static str, href: String) -> Self {
+        Self { way_on: Some(Box::new((label, href))), ..self }
+    }
+}
+
+pub fn notice(status: StatusCode, notice: &Notice) -> Response {
+    match render(notice) {
+        Ok(html) => (status, link_headers(), Html(html)).into_response(),
+        Err(reason) => failed(&reason),
+    }
+}
+
+pub(crate) fn failed(reason: &str) -> Response {
+    tracing::error!(reason, "failed to render notification page");
+    (StatusCode::INTERNAL_SERVER_ERROR, link_headers(), Html("This page could not be displayed."))
+        .into_response()
 }

@@ -1,46 +1,58 @@
 //! The REST API: PagerDuty's API v2 with additions, served from the replica of the incidents stage and the archive.
 //!
-//! [`router`] builds it from [`deps::Deps`]. A request is answered from one consistent state; a command goes through
-//! [`deps::Commands`] and is answered from the state that includes its result. [`normalize_paths`] wraps the router of
-//! the whole process.
+//! [`authenticated_routes`] and [`router`] build it from [`deps::Deps`]. A request is answered from one consistent state;
+//! a command goes through [`deps::Commands`] and is answered from the state that includes its result.
+//! [`normalize_paths`] wraps the router of the whole process.
 //!
 //! It knows no sockets and no database, and has no rules of its own: it asks `domain`.
 //!
-//! Reading order: [`deps`], [`routes`], `rest`, then the resources, grouped as `pd --help` groups commands; `view`
-//! converts objects, `stream` sends changes.
+//! Its layers, lowest first. A module imports only modules that are listed before it, as `tests/it/architecture.rs` checks.
+//!
+//! 1. Foundations: `token_uses`, [`deps`] (what the process provides), `protocol` (errors, queries, links) and [`html`].
+//! 2. [`view`] converts the state into API objects and sentences.
+//! 3. [`rest`] has the request context and the middleware, and [`routes`] binds endpoints to handlers.
+//! 4. Handlers, grouped as `pd --help` groups commands: `as_code`, `compat`, `incidents`, `services`, `catalog`,
+//!    `configuration`, `calendars`, `sign_in`, `on_call`, `answers`, `server` and `stream`.
+//! 5. This file assembles the router. The web app, `pd-app`, adds its pages to it.
 
 pub mod answers;
-mod app;
 mod as_code;
 mod calendars;
+mod catalog;
 mod compat;
 pub mod configuration;
 pub mod deps;
-mod html;
-mod incidents;
-mod on_call;
-mod rest;
+#[cfg(test)]
+mod fuzz_tests;
+pub mod html;
+pub mod incidents;
+pub mod on_call;
+mod protocol;
+pub mod rest;
 pub mod routes;
 mod server;
 mod services;
 pub mod sign_in;
 pub mod stream;
-mod view;
+mod token_uses;
+pub mod view;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
-use axum::Router;
 use axum::extract::{MatchedPath, Request, State as Extract};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::get;
+use axum::{Extension, Router};
 use http::HeaderValue;
+use pd_domain::access::Access::Observe;
+use pd_wire::endpoint::Route;
+use pd_wire::endpoints;
 
 use self::deps::Deps;
 use self::routes::Routes;
-pub use crate::app::SHOWN_HEADER;
 pub use crate::calendars::by_url::read_calendars;
 use crate::calendars::feeds;
+pub use crate::calendars::ical_read::shifts::{ShiftEvent, read_shift_events};
 use crate::configuration::{audit, tokens};
 use crate::incidents::{explanation, incident_page, message_preview, undo};
 pub use crate::on_call::weekly_report::send_weekly_reports;
@@ -50,16 +62,17 @@ use crate::on_call::{
 };
 pub use crate::rest::auth::sha256_hex;
 use crate::rest::auth::{self, RateLimit};
+use crate::rest::body_limit;
 use crate::rest::computing::Computing;
 use crate::rest::context::Api;
 pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
-pub use crate::rest::token_uses::TokenUses;
 use crate::server::{drills, format, mail_relays, promise, status};
 use crate::services::{
     change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, integrations,
     maintenance_windows, pagerduty_rules, route_trial, rule_trial, senders, simulate, webhooks,
 };
+pub use crate::token_uses::TokenUses;
 
 /// Where calendar programs read a feed; the name of the file is the secret.
 const FEED: &str = "/ical/{file}";
@@ -68,47 +81,85 @@ const FEED: &str = "/ical/{file}";
 const ANSWER: &str = "/a/{token}";
 const COVER: &str = "/cover/{token}";
 
-/// Unknown paths are answered with 404 in PagerDuty's form.
-pub fn router(deps: Deps) -> Router {
-    let limit = RateLimit::new(deps.settings.requests_per_minute);
+/// Path parameters with these names are secrets, here and in the web app.
+const SECRET_PARAMETERS: [&str; 3] = ["{token}", "{secret}", "{file}"];
+
+/// The state that requests share, and the routes that need a token.
+pub fn authenticated_routes(
+    deps: Deps,
+    subscriptions: stream::Subscriptions,
+) -> (Arc<Api>, Router<Arc<Api>>) {
     let routes = routes_with_token();
-    let oncall_cache = oncalls::OnCallCache::default();
-    let api = Api {
+    let api = Arc::new(Api {
         computing: Computing::new(Arc::clone(&deps.clock)),
+        rate_limit: RateLimit::new(deps.settings.requests_per_minute),
         deps,
         routes: routes.table,
-        pages: app::pages().table,
-        live: app::Live::default(),
-        sign_in_limits: sign_in::Limits::default(),
-        rate_limit: limit,
+        large_bodies: body_limit::LargeBodies::default(),
         invalid_links: RateLimit::new(Some(answers::page::INVALID_PER_MINUTE)),
-        oncall_cache,
-        contact_limits: contact_checks::Limits::default(),
-    };
-    let api = Arc::new(api);
-    let authenticated = routes.router.route_layer(from_fn_with_state(api.clone(), auth::authorize));
-    Router::new()
-        .merge(app::router(&api, authenticated.clone().with_state(api.clone())))
-        .merge(authenticated)
-        .merge(sign_in::router(&api))
-        .route("/health", get(status::health))
-        .route("/metrics", get(status::metrics))
-        .route("/i/{number}", get(incident_page::page))
-        .route(ANSWER, get(answers::page::show).post(answers::page::act))
-        .route(COVER, get(answers::cover_page::show).post(answers::cover_page::accept))
-        .route("/answers/{provider}", get(answers::callbacks::receive).post(answers::callbacks::receive))
-        .route(FEED, get(feeds::ical))
-        .route("/contact_card.vcf", get(contact_card::file))
+        handler_state: Default::default(),
+    });
+    let authorize = from_fn_with_state(Arc::clone(&api), auth::authorize);
+    (api, routes.router.route_layer(Extension(subscriptions)).route_layer(authorize))
+}
+
+/// Completes `routes` with the public routes, request IDs, and a 404 in PagerDuty's format for unknown paths.
+pub fn router(api: &Arc<Api>, routes: Router<Arc<Api>>) -> Router {
+    routes
+        .merge(public_routes().into_public(api))
         .fallback(unknown_path)
         .method_not_allowed_fallback(wrong_method)
-        .layer(from_fn_with_state(api.clone(), name_request))
-        .with_state(api)
+        .layer(from_fn_with_state(Arc::clone(api), name_request))
+        .with_state(Arc::clone(api))
+}
+
+/// All routes that need a token.
+pub fn table() -> Vec<Route> {
+    routes_with_token().table
+}
+
+/// All routes that need no token. Their `access` is unused.
+pub fn public_table() -> Vec<Route> {
+    public_routes().table
+}
+
+/// The OpenAPI document, including the endpoints that the event intake and the web app serve.
+pub fn openapi() -> serde_json::Value {
+    let others = [
+        endpoints::SEND_EVENT.route,
+        endpoints::SEND_CHANGE_EVENT.route,
+        endpoints::PING_HEARTBEAT.route,
+        endpoints::POLL_CLI_LOGIN.route,
+    ];
+    pd_wire::openapi::document(&[table(), public_table(), others.to_vec()].concat())
+}
+
+async fn serve_openapi() -> Response {
+    static DOCUMENT: LazyLock<String> = LazyLock::new(|| openapi().to_string());
+    ([(http::header::CONTENT_TYPE, "application/json")], DOCUMENT.as_str()).into_response()
+}
+
+fn public_routes() -> Routes {
+    Routes::default()
+        .add_raw(endpoints::GET_HEALTH, status::health)
+        .add_raw(endpoints::GET_OPENAPI, serve_openapi)
+        .get("/metrics", Observe, status::metrics)
+        .get("/i/{number}", Observe, incident_page::page)
+        .get(ANSWER, Observe, answers::page::show)
+        .post(ANSWER, Observe, answers::page::act)
+        .get(COVER, Observe, answers::cover_page::show)
+        .post(COVER, Observe, answers::cover_page::accept)
+        .get("/answers/{provider}", Observe, answers::callbacks::receive)
+        .post("/answers/{provider}", Observe, answers::callbacks::receive)
+        .get(FEED, Observe, feeds::ical)
+        .get("/contact_card.vcf", Observe, contact_card::file)
 }
 
 fn routes_with_token() -> Routes {
     let all = [
         audit::routes(),
         calendars::routes(),
+        catalog::routes(),
         change_events::routes(),
         check::routes(),
         compat::routes(),
@@ -154,8 +205,12 @@ fn routes_with_token() -> Routes {
         users::routes(),
         on_call::offboarding::routes(),
         on_call::rotation::routes(),
+        on_call::shift_imports::routes(),
         sign_in::sessions::routes(),
+        sign_in::revocation::routes(),
         on_call::handoff::routes(),
+        on_call::overview::routes(),
+        on_call::agenda::routes(),
         on_call::cover::routes(),
         on_call::absences::routes(),
         on_call::preferences::routes(),
@@ -169,7 +224,7 @@ async fn name_request(Extract(api): Extract<Arc<Api>>, request: Request, next: N
     let id = api.deps.ids.uuid(api.deps.clock.now()).to_string();
     tracing::debug!(request = %id, method = %request.method(), path = redacted_path(&request), "asked");
     let mut response = next.run(request).await;
-    tracing::debug!(request = %id, status = response.status().as_u16(), "answered");
+    tracing::debug!(request = %id, status = response.status().as_u16(), "request completed");
     let id = HeaderValue::from_str(&id).expect("a UUID is a header value");
     response.headers_mut().insert("x-request-id", id);
     response
@@ -179,17 +234,17 @@ async fn name_request(Extract(api): Extract<Arc<Api>>, request: Request, next: N
 fn redacted_path(request: &Request) -> &str {
     let path = request.uri().path();
     match request.extensions().get::<MatchedPath>().map(MatchedPath::as_str) {
-        Some(route @ (FEED | ANSWER | COVER | sign_in::LINK | app::board::PATH)) => route,
+        Some(route) if SECRET_PARAMETERS.iter().any(|name| route.contains(name)) => route,
         Some(_) => path,
         None => "(unknown)",
     }
 }
 
 async fn unknown_path(request: Request) -> Response {
-    Error::not_found(format!("there is nothing at {}", request.uri().path())).into_response()
+    Error::unknown_path(request.uri().path()).into_response()
 }
 
 async fn wrong_method(request: Request) -> Response {
-    let error = format!("{} does not take {}", request.uri().path(), request.method());
+    let error = format!("{} does not support {}", request.uri().path(), request.method());
     Error::wrong_method(error).into_response()
 }

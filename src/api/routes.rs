@@ -1,167 +1,144 @@
-//! The routes that need a token, each with the access that it needs. Every file of handlers declares its own.
+//! Binds endpoints to handlers. The compiler checks that a handler's types match its endpoint's declaration.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
-use axum::extract::Request;
+use axum::extract::{FromRequestParts as _, Path, Request};
 use axum::handler::Handler;
-use axum::response::Response;
-use axum::routing::{self, MethodRouter};
+use axum::middleware::from_fn_with_state;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::{MethodFilter, on};
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use http::Method;
+use http::{Method, StatusCode};
 use pd_domain::access::Access;
+use pd_wire::endpoint::{Endpoint, Route, undocumented};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
-use crate::rest::computing::BUDGET;
-use crate::rest::context::Api;
-
-#[derive(Clone, Copy, Debug)]
-pub struct Route {
-    /// `GET` is also for HEAD.
-    pub method: &'static str,
-    /// Such as `/users/{id}`.
-    pub path: &'static str,
-    /// Needed to do it for every user and object.
-    pub access: Access,
-    /// What users with less access may do here for themselves.
-    pub self_service: Option<SelfService>,
-    /// How long it may compute, off the threads that take events; `None`: its work is brief.
-    pub budget: Option<Duration>,
-}
-
-/// What users may do for themselves, in the words of the table in `docs/access.md`.
-#[derive(Clone, Copy, Debug)]
-pub enum SelfService {
-    /// The path begins with the caller's own user.
-    OwnPath(&'static str),
-    /// The request concerns the caller itself: the handler checks it with `RequestContext::require_permission_for`.
-    CheckedByHandler(&'static str),
-}
+use crate::rest::context::{Api, RequestContext};
+use crate::rest::error::{Error, Reply};
+use crate::rest::{body, body_limit, reply};
 
 /// Routes with their handlers.
 #[derive(Default)]
-pub(super) struct Routes {
-    pub(super) table: Vec<Route>,
-    pub(super) router: Router<Arc<Api>>,
+pub struct Routes {
+    pub table: Vec<Route>,
+    pub router: Router<Arc<Api>>,
 }
 
 impl Routes {
-    pub(super) fn get<T: 'static>(
+    pub(crate) fn add<P, B, R, Args>(
+        self,
+        endpoint: Endpoint<P, B, R>,
+        handler: impl EndpointHandler<P, B, R, Args>,
+    ) -> Self
+    where
+        P: DeserializeOwned + Send + 'static,
+        B: DeserializeOwned + Send + 'static,
+        R: Serialize + 'static,
+    {
+        let route = endpoint.route;
+        let status = StatusCode::from_u16(route.status).expect("endpoints declare valid statuses");
+        let serve = move |request: Request, api: Arc<Api>| async move {
+            let (mut head, body) = request.into_parts();
+            let cx = RequestContext::from_request_parts(&mut head, &api).await?;
+            let path = Path::<P>::from_request_parts(&mut head, &api).await;
+            let path = path.map_err(|rejection| Error::invalid(rejection.body_text()))?.0;
+            let body = body::read::<B>(body, route.optional_envelope).await?;
+            Ok(reply::json(status, &handler.call(cx, path, body).await?))
+        };
+        self.insert(route, BoxedHandler(Arc::new(move |request, api| serve(request, api).boxed())))
+    }
+
+    /// For a handler that needs the HTTP request or builds its own response, so its types cannot be checked.
+    pub fn add_raw<P, B, R, T: 'static>(
+        self,
+        endpoint: Endpoint<P, B, R>,
+        handler: impl Handler<T, Arc<Api>>,
+    ) -> Self {
+        let serve = move |request, api| handler.clone().call(request, api).map(Ok).boxed();
+        self.insert(endpoint.route, BoxedHandler(Arc::new(serve)))
+    }
+
+    /// Adds a page or another route that is not part of the documented API.
+    pub fn get<T: 'static>(
         self,
         path: &'static str,
         access: Access,
         handler: impl Handler<T, Arc<Api>>,
     ) -> Self {
-        self.add("GET", path, access, routing::get(BoxedHandler::new(handler)))
+        self.add_raw(undocumented("GET", path, access), handler)
     }
 
-    pub(super) fn post<T: 'static>(
+    /// Adds the target of a form.
+    pub fn post<T: 'static>(
         self,
         path: &'static str,
         access: Access,
         handler: impl Handler<T, Arc<Api>>,
     ) -> Self {
-        self.add("POST", path, access, routing::post(BoxedHandler::new(handler)))
+        self.add_raw(undocumented("POST", path, access), handler)
     }
 
-    pub(super) fn put<T: 'static>(
-        self,
-        path: &'static str,
-        access: Access,
-        handler: impl Handler<T, Arc<Api>>,
-    ) -> Self {
-        self.add("PUT", path, access, routing::put(BoxedHandler::new(handler)))
-    }
-
-    pub(super) fn delete<T: 'static>(
-        self,
-        path: &'static str,
-        access: Access,
-        handler: impl Handler<T, Arc<Api>>,
-    ) -> Self {
-        self.add("DELETE", path, access, routing::delete(BoxedHandler::new(handler)))
-    }
-
-    fn add(
-        mut self,
-        method: &'static str,
-        path: &'static str,
-        access: Access,
-        handler: MethodRouter<Arc<Api>>,
-    ) -> Self {
-        self.table.push(Route { method, path, access, self_service: None, budget: None });
-        self.router = self.router.route(path, handler);
+    fn insert(mut self, route: Route, handler: BoxedHandler) -> Self {
+        let method = route.method.parse::<Method>().ok().and_then(|method| method.try_into().ok());
+        let method: MethodFilter = method.expect("endpoints declare standard methods");
+        self.table.push(route);
+        self.router = self.router.route(route.path, on(method, handler));
         self
     }
 
-    /// What users with less access may do for themselves by the route before.
-    pub(super) fn or_self(mut self, own: SelfService) -> Self {
-        if let Some(route) = self.table.last_mut() {
-            route.self_service = Some(own);
-        }
-        self
+    /// For routes that need no token or session, which are still subject to their body limits.
+    pub fn into_public(self, api: &Arc<Api>) -> Router<Arc<Api>> {
+        let state = (Arc::clone(api), Arc::<[Route]>::from(self.table));
+        self.router.route_layer(from_fn_with_state(state, body_limit::limit_public))
     }
 
-    /// The route before may compute long.
-    pub(super) fn computes(self) -> Self {
-        self.computes_for(BUDGET)
-    }
-
-    pub(super) fn computes_for(mut self, budget: Duration) -> Self {
-        if let Some(route) = self.table.last_mut() {
-            route.budget = Some(budget);
-        }
-        self
-    }
-
-    pub(super) fn merge(mut self, other: Self) -> Self {
+    pub fn merge(mut self, other: Self) -> Self {
         self.table.extend(other.table);
         self.router = self.router.merge(other.router);
         self
     }
 }
 
+/// An async function of the request's context, then the path parameters and the body if the endpoint has them.
+/// `Args` only tells the implementations apart.
+pub(crate) trait EndpointHandler<P, B, R, Args>: Copy + Send + Sync + 'static {
+    fn call(self, cx: RequestContext, path: P, body: B) -> impl Future<Output = Reply<R>> + Send;
+}
+
+macro_rules! endpoint_handler {
+    ($args:ty, $path:ty, $body:ty, |$p:pat_param, $b:pat_param| ($($arg:ident: $type:ident),*)) => {
+        impl<F, Fut, R, $($type),*> EndpointHandler<$path, $body, R, $args> for F
+        where
+            F: Fn(RequestContext, $($type),*) -> Fut + Copy + Send + Sync + 'static,
+            Fut: Future<Output = Reply<R>> + Send,
+        {
+            fn call(self, cx: RequestContext, $p: $path, $b: $body) -> impl Future<Output = Reply<R>> + Send {
+                self(cx, $($arg),*)
+            }
+        }
+    };
+}
+
+endpoint_handler!([(); 0], (), (), |_, _| ());
+endpoint_handler!([(); 1], P, (), |path, _| (path: P));
+endpoint_handler!([(); 2], (), B, |_, body| (body: B));
+endpoint_handler!([(); 3], P, B, |path, body| (path: P, body: B));
+
 /// Hides a handler's type from axum, which would otherwise compile its stack of services again for every route.
 #[derive(Clone)]
-struct BoxedHandler(Arc<dyn Fn(Request, Arc<Api>) -> ResponseFuture + Send + Sync>);
+struct BoxedHandler(Arc<dyn Fn(Request, Arc<Api>) -> ReplyFuture + Send + Sync>);
 
-type ResponseFuture = BoxFuture<'static, Response>;
-
-impl BoxedHandler {
-    fn new<T: 'static>(handler: impl Handler<T, Arc<Api>>) -> Self {
-        Self(Arc::new(move |request, api| Box::pin(handler.clone().call(request, api))))
-    }
-}
+type ReplyFuture = BoxFuture<'static, Reply>;
 
 impl Handler<(), Arc<Api>> for BoxedHandler {
-    type Future = ResponseFuture;
+    type Future = BoxFuture<'static, Response>;
 
-    fn call(self, request: Request, api: Arc<Api>) -> ResponseFuture {
-        (self.0)(request, api)
+    fn call(self, request: Request, api: Arc<Api>) -> Self::Future {
+        (self.0)(request, api).map(|reply| reply.into_response()).boxed()
     }
-}
-
-/// All routes that need a token.
-pub fn table() -> Vec<Route> {
-    super::routes_with_token().table
-}
-
-/// All pages that need a session instead.
-pub fn page_table() -> Vec<Route> {
-    super::app::pages().table
-}
-
-/// A route that is not in the table is for administrators.
-pub(super) fn find(table: &[Route], method: &Method, path: &str) -> Route {
-    let method = if *method == Method::HEAD { &Method::GET } else { method };
-    let found = table.iter().find(|route| route.method == method.as_str() && route.path == path);
-    found.copied().unwrap_or(Route {
-        method: "",
-        path: "",
-        access: Access::Administer,
-        self_service: None,
-        budget: None,
-    })
 }
 
 #[cfg(test)]
@@ -169,11 +146,14 @@ mod tests {
     use pd_base::kind::Kind;
     use pd_domain::access::Access::{Administer, Configure, Observe, Respond};
 
+    use pd_wire::endpoint::COMPUTE_BUDGET;
+
     use super::*;
+    use crate::rest::auth::find_route;
 
     #[test]
     fn what_is_unknown_is_for_administrators() {
-        let table = table();
+        let table = crate::table();
         for (method, route, expected) in [
             (Method::GET, "/users/{id}", Observe),
             (Method::HEAD, "/users/{id}", Observe),
@@ -183,16 +163,16 @@ mod tests {
             (Method::POST, "/something/new", Administer),
             (Method::PATCH, "/services/{id}", Administer),
         ] {
-            assert_eq!(find(&table, &method, route).access, expected, "{method} {route}");
+            assert_eq!(find_route(&table, &method, route).access, expected, "{method} {route}");
         }
     }
 
     #[test]
     fn acknowledging_never_takes_turns_with_reports() {
-        let table = table();
-        let budget = |method, path| find(&table, &method, path).budget;
+        let table = crate::table();
+        let budget = |method, path| find_route(&table, &method, path).budget;
         for path in ["/reports/people", "/calendars", "/simulate", "/event_rules/trial"] {
-            assert_eq!(budget(Method::POST, path), Some(BUDGET), "{path}");
+            assert_eq!(budget(Method::POST, path), Some(COMPUTE_BUDGET), "{path}");
         }
         for path in ["/incidents", "/incidents/{id}"] {
             assert_eq!([budget(Method::GET, path), budget(Method::PUT, path)], [None, None], "{path}");
@@ -201,7 +181,7 @@ mod tests {
 
     #[test]
     fn every_kind_of_object_has_a_list() {
-        let table = table();
+        let table = crate::table();
         for kind in Kind::ALL {
             let path = format!("/{}", kind.names().plural);
             assert!(table.iter().any(|route| route.method == "GET" && route.path == path), "{path}");

@@ -105,7 +105,7 @@ impl FileSystem {
 fn temporary_reason(error: &io::Error) -> Option<&'static str> {
     match Errno::from_io_error(error) {
         Some(Errno::NOSPC) => Some(FULL),
-        Some(Errno::DQUOT) => Some("the disk quota is used up: free some of it, or raise it"),
+        Some(Errno::DQUOT) => Some("disk quota exceeded: free some space or raise the quota"),
         Some(Errno::ROFS) => Some(READ_ONLY),
         _ => None,
     }
@@ -114,7 +114,7 @@ fn temporary_reason(error: &io::Error) -> Option<&'static str> {
 pub const FULL: &str = "the disk is full: free some space";
 
 pub const READ_ONLY: &str =
-    "the disk is read-only: look into the system's log for why, and mount it for writing again";
+    "the disk is read-only: check the system log for the cause, then remount it read-write";
 
 #[cfg(test)]
 mod tests {

@@ -37,7 +37,7 @@ impl fmt::Display for ReadAs {
         match self {
             Self::WithBom(name) => write!(f, "{name} with a byte-order mark"),
             Self::Other(name) => f.write_str(name),
-            Self::Mixed => write!(f, "UTF-8 with letters in {}", WINDOWS_1252.name()),
+            Self::Mixed => write!(f, "UTF-8 mixed with {}", WINDOWS_1252.name()),
         }
     }
 }
@@ -71,16 +71,17 @@ pub fn decode_strict(mut bytes: Vec<u8>, file: Option<&Path>) -> io::Result<Stri
         let at = error.utf8_error().valid_up_to();
         let bytes = error.as_bytes();
         let line = bytes[..at].iter().filter(|byte| **byte == b'\n').count() + 1;
-        let mut message = format!("line {line} is not UTF-8");
+        let mut message = format!("line {line} is not valid UTF-8");
         match decode_legacy(bytes, None).read_as {
             Some(ReadAs::Other(name)) => {
-                let _ = write!(message, ", but probably {name}; convert it: iconv -f {name} -t UTF-8");
+                let _ =
+                    write!(message, " (probably {name}); convert the file with: iconv -f {name} -t UTF-8");
                 if let Some(file) = file.map(|file| file.display().to_string()) {
                     let _ =
                         write!(message, " {} > {}", shell_quote(&file), shell_quote(&format!("{file}.utf8")));
                 }
             }
-            _ => message.push_str(", although others are; retype that line"),
+            _ => message.push_str(", although other lines are; retype that line"),
         }
         io::Error::new(io::ErrorKind::InvalidData, message)
     })
@@ -114,7 +115,7 @@ impl HeadAndTail {
 
 /// Cuts the middle out of a text of more than `chars_max` characters: errors are usually at the beginning or the end.
 pub fn truncate_middle(text: &str, chars_max: usize) -> Cow<'_, str> {
-    const MARK: &str = "\n… the middle is left out …\n";
+    const MARK: &str = "\n… truncated …\n";
     if text.len() <= chars_max || text.chars().nth(chars_max).is_none() {
         return Cow::Borrowed(text);
     }
@@ -265,7 +266,7 @@ mod tests {
         assert_eq!(read("{é, ü, \u{0}".as_bytes()), of("{é, ü, \u{0}", ""));
         assert_eq!(
             read(b"gr\xc3\xbcn, bl\xc3\xa4ulich, wei\xdf!"),
-            of("grün, bläulich, weiß!", "UTF-8 with letters in windows-1252")
+            of("grün, bläulich, weiß!", "UTF-8 mixed with windows-1252")
         );
         assert_eq!(
             read(b"\"gr\xc3\xbcn, bl\xc3\xa4ulich, wei\xc3\"").0,
@@ -281,11 +282,11 @@ mod tests {
         let text = format!("begin {} end", "ж".repeat(500));
         let short = truncate_middle(&text, 60);
         assert!(
-            short.starts_with("begin ж") && short.ends_with("ж end") && short.contains("is left out"),
+            short.starts_with("begin ж") && short.ends_with("ж end") && short.contains("… truncated …"),
             "{short}"
         );
         assert!((58..=60).contains(&short.chars().count()), "{short}");
-        assert_eq!(truncate_middle("long enough", 3), "\n… the middle is left out …\n");
+        assert_eq!(truncate_middle("long enough", 3), "\n… truncated …\n");
         let mut ends = HeadAndTail::new(10);
         for n in 0..1000 {
             ends.push(format!("{n:03} ").as_bytes());
@@ -305,16 +306,16 @@ mod tests {
         let text = encoded("windows-1252", "# Dienste\nname = \"Kühlung der Gebäude\"\n");
         assert_eq!(
             refused(&text, Some("my file.toml")),
-            "line 2 is not UTF-8, but probably windows-1252; convert it: iconv -f windows-1252 -t UTF-8 'my file.toml' \
+            "line 2 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8 'my file.toml' \
              > 'my file.toml.utf8'"
         );
         assert_eq!(
             refused(&text, None),
-            "line 2 is not UTF-8, but probably windows-1252; convert it: iconv -f windows-1252 -t UTF-8"
+            "line 2 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8"
         );
         assert_eq!(
             refused(b"a = \"\xc3\xbc\xc3\xa4\"\nb = \"\xfc\"", None),
-            "line 2 is not UTF-8, although others are; retype that line"
+            "line 2 is not valid UTF-8, although other lines are; retype that line"
         );
         for bytes in [&b"\xef\xbb\xbfa = 1"[..], b"\xff\xfea\0 \0=\0 \x001\0", b"a = 1"] {
             assert_eq!(decode_strict(bytes.to_vec(), None).unwrap(), "a = 1");

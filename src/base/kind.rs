@@ -1,20 +1,23 @@
 //! The kinds of configuration objects, and their names in the API, for people and on the command line.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
 /// PagerDuty's type of integrations that take events, and the default.
 pub const EVENTS_V2: &str = "events_api_v2_inbound_integration";
 
-/// The order is that in which `pd apply` creates objects: each kind refers only to kinds before it, or to its own.
-/// Deletions take the opposite order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, VariantArray)]
+/// A kind of configuration object. `pd apply` creates objects in the order of their kinds and deletes them in
+/// reverse order, because each kind refers only to itself or to earlier kinds.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize, VariantArray, JsonSchema,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
     User,
     Team,
-    TeamChannel,
     Schedule,
+    TeamChannel,
     Policy,
     Service,
     Heartbeat,
@@ -22,10 +25,12 @@ pub enum Kind {
     Window,
     Webhook,
     Forward,
+    BusinessService,
+    Tag,
     Calendar,
     Feed,
     Token,
-    /// Built in.
+    /// Priorities are built in.
     Priority,
 }
 
@@ -70,6 +75,14 @@ impl Kind {
                 "WEBHOOK",
             ),
             Self::Forward => ("forward", "forwards", "forward", "forward", "FORWARD"),
+            Self::BusinessService => (
+                "business_service",
+                "business_services",
+                "business service",
+                "business-service",
+                "BUSINESS_SERVICE",
+            ),
+            Self::Tag => ("tag", "tags", "tag", "", "TAG"),
             Self::Calendar => ("calendar", "calendars", "calendar", "calendar", "CALENDAR"),
             Self::Feed => ("feed", "feeds", "feed", "feed", "FEED"),
             Self::Token => ("token", "tokens", "API token", "key", "TOKEN"),

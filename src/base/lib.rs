@@ -2,6 +2,7 @@
 //!
 //! It knows no incidents, no stores and no HTTP.
 
+pub mod access;
 pub mod address;
 pub mod backoff;
 pub mod clock;
@@ -9,6 +10,7 @@ pub mod config;
 pub mod details;
 pub mod disk;
 pub mod encoding;
+pub mod error_text;
 pub mod fields;
 pub mod ids;
 pub mod integration;
@@ -20,4 +22,5 @@ pub mod mutex;
 pub mod platform;
 pub mod recent;
 pub mod time;
+pub mod triage;
 pub mod zone;

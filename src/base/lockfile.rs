@@ -37,7 +37,7 @@ impl Lockfile {
         }
         // The process id is only informative, so a disk too full to hold it must not prevent the lock.
         if let Err(error) = sign(&mut file) {
-            tracing::debug!(%error, "the lock file does not name its holder");
+            tracing::debug!(%error, "cannot record the process ID in the lock file");
         }
         Ok(Self(file))
     }

@@ -79,6 +79,10 @@ mutants! {
     RightNotChecked,
     /// A token still acts after a restore.
     TokenOutlivesRestore,
+    /// An edit to a schedule also applies to its past.
+    PastRewritten,
+    /// Escalation continues by position after an edit to the policy.
+    LevelByPosition,
     /// An answer that is read again is decided again.
     AnswerDecidedAgain,
     /// An answer that the replica would refuse is confirmed without being stored.
@@ -105,6 +109,28 @@ mutants! {
     OutdatedTriggerOpens,
     /// A user who is away is paged although colleagues are there.
     AwayIgnored,
+    /// Every start of a server extends the deadlines of all heartbeats.
+    RestartExtendsHeartbeats,
+    /// A client gets its response before the event is in the outage buffer.
+    BufferAnswersEarly,
+    /// A replayed batch with an unknown result counts as stored.
+    ReplayAssumedStored,
+    /// A buffered batch is replayed although the append that timed out has stored it.
+    UnconfirmedAppendReplayed,
+    /// Replayed events get the time of the replay.
+    ReplayRestamps,
+    /// One routing key can fill the outage buffer.
+    BufferWithoutShares,
+    /// A replayed resolve is ordered by the servers' clocks, without a tolerance.
+    ReplayedResolveTrustsClocks,
+    /// A server keeps no local copy of the configuration.
+    ConfigurationNotSaved,
+    /// An outage page is sent without being recorded first.
+    OutagePageNotRecorded,
+    /// A restarted server ignores the outage pages that it has recorded.
+    OutagePagesForgotten,
+    /// Outage pages are sent without a pause between them.
+    OutagePagesUncapped,
     /// Truncated slots are not sealed: an append there is reported as successful.
     NoSealOnTruncation,
     /// A door accepts all that its store accepts, however far behind the stages are.
@@ -117,6 +143,8 @@ mutants! {
     ReadWithoutFence,
     /// A commit on PostgreSQL counts although the server has warned that it is not replicated.
     WarningIgnored,
+    /// A contact method gets sign-in codes although a restricted token added it.
+    AnyTokenAddsSignInMethod,
 }
 
 /// Whether this build has them.

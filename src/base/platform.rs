@@ -18,7 +18,7 @@ const IS_MACOS: bool = cfg!(target_os = "macos");
 pub const TRUST_CERTIFICATE_HINT: &str = if IS_MACOS {
     "add it to the keychain with `security add-trusted-cert`"
 } else {
-    "set SSL_CERT_FILE here to a file that contains it"
+    "set SSL_CERT_FILE on this machine to a file that contains it"
 };
 
 /// The command that opens URLs: `$BROWSER`, or the desktop's default. `None` without a desktop.

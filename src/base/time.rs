@@ -1,4 +1,8 @@
-//! Instants in UTC, to the millisecond.
+//! Instants in UTC, to the millisecond. `parse` and `format` convert them from and to what people type and read.
+
+pub mod agenda;
+mod format;
+pub mod parse;
 
 use std::fmt;
 use std::time::Duration;

@@ -11,7 +11,7 @@ pub struct Zone(TimeZone);
 
 /// A local time that does not exist: the clocks skip it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("does not exist: on that day the clocks go forward from {from} to {to}")]
+#[error("does not exist: the clocks go forward from {from} to {to} on that day")]
 pub struct SkippedTime {
     /// What the clock would show at the change.
     pub from: DateTime,
@@ -62,6 +62,15 @@ impl Zone {
         TimeZone::tzif("", &tzif(&offsets, &times, &kinds)).ok().map(Self)
     }
 
+    pub fn time_zone(&self) -> &TimeZone {
+        &self.0
+    }
+
+    /// The first instant of the day that `at` is in.
+    pub fn start_of_day(&self, at: Timestamp) -> Timestamp {
+        self.instant(self.civil(at).date().into())
+    }
+
     /// Whether it is UTC itself, by any of its names.
     pub fn is_utc(&self) -> bool {
         matches!(self.0.iana_name(), Some("UTC" | "Etc/UTC"))
@@ -75,6 +84,17 @@ impl Zone {
     /// The IANA name; `UTC` if it has none.
     pub fn name(&self) -> &str {
         self.0.iana_name().unwrap_or("UTC")
+    }
+
+    /// For people: the IANA name, or else the offset from UTC at this time.
+    pub fn label(&self, at: Timestamp) -> String {
+        let offset = self.0.to_offset(jiff(at));
+        match self.0.iana_name() {
+            Some("Etc/UTC") => "UTC".to_owned(),
+            Some(name) => name.to_owned(),
+            None if offset.is_zero() => "UTC".to_owned(),
+            None => offset.to_string(),
+        }
     }
 
     /// The local time at this instant.
@@ -129,24 +149,6 @@ impl Zone {
             return Ok(at);
         };
         Err(SkippedTime { from: before.to_datetime(jiff(at)), to })
-    }
-
-    /// For people: `Mon 5 Jan 2026 08:00`.
-    pub fn format(&self, at: Timestamp) -> String {
-        self.civil(at).strftime("%a %-d %b %Y %H:%M").to_string()
-    }
-
-    /// The same with the zone: `Mon 5 Jan 2026 08:00 Europe/Berlin`. A zone without a name is shown as its offset from
-    /// UTC.
-    pub fn format_with_zone(&self, at: Timestamp) -> String {
-        let offset = self.0.to_offset(jiff(at));
-        let name = match self.0.iana_name() {
-            Some("Etc/UTC") => "UTC".to_owned(),
-            Some(name) => name.to_owned(),
-            None if offset.is_zero() => "UTC".to_owned(),
-            None => offset.to_string(),
-        };
-        format!("{} {name}", self.format(at))
     }
 
     /// ISO 8601 with this zone's offset, to the second: `2026-01-05T08:00:00+01:00`; in UTC it ends in `Z`.
@@ -252,7 +254,7 @@ mod tests {
         let berlin = Zone::named("europe/berlin").unwrap();
         assert_eq!(
             berlin.exact("2026-03-29T02:30".parse().unwrap()).unwrap_err().to_string(),
-            "does not exist: on that day the clocks go forward from 2026-03-29T02:00:00 to 2026-03-29T03:00:00"
+            "does not exist: the clocks go forward from 2026-03-29T02:00:00 to 2026-03-29T03:00:00 on that day"
         );
         for civil in ["2026-03-29T01:59:59", "2026-03-29T03:00", "2026-10-25T02:30"] {
             let at = berlin.exact(civil.parse().unwrap()).unwrap();

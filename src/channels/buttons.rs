@@ -14,8 +14,8 @@ pub(super) struct Button {
 const ACKNOWLEDGE: Button = Button { label: "Acknowledge", choice: "acknowledge" };
 const ESCALATE: Button = Button { label: "Escalate", choice: "escalate" };
 const RESOLVE: Button = Button { label: "Resolve", choice: "resolve" };
-const SNOOZE: Button = Button { label: "Snooze 1 h", choice: "snooze" };
-const CONFIRM: Button = Button { label: "It reached me", choice: "acknowledge" };
+const SNOOZE: Button = Button { label: "Snooze 1h", choice: "snooze" };
+const CONFIRM: Button = Button { label: "Confirm receipt", choice: "acknowledge" };
 const JOIN: Button = Button { label: "Join", choice: "join" };
 const DECLINE: Button = Button { label: "Decline", choice: "decline" };
 

@@ -80,13 +80,13 @@ impl Transport for Console {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let Some(jobs) = &self.jobs else {
-                return Outcome::Permanent { reason: "no terminal".into() };
+                return Outcome::Permanent { reason: "the server is not running in a terminal".into() };
             };
             let (done, printed) = oneshot::channel();
             match jobs.try_send((page(message, self.colour), done)) {
                 Ok(()) => {}
                 Err(TrySendError::Full(_)) => {
-                    let reason = format!("{WAITING_MAX} pages are waiting for the terminal already");
+                    let reason = format!("{WAITING_MAX} pages are already queued for the terminal");
                     return Outcome::Retry { after: None, reason, todo: None };
                 }
                 Err(TrySendError::Disconnected(_)) => {
@@ -96,12 +96,10 @@ impl Transport for Console {
             match within(self.clock.as_ref(), TIMEOUT, printed).await {
                 Some(Ok(Ok(()))) => Outcome::Sent { receipt: "printed".into() },
                 Some(Ok(Err(error))) => {
-                    Outcome::Unknown { reason: format!("the terminal failed while printing: {error}") }
+                    Outcome::Unknown { reason: format!("cannot print to the terminal: {error}") }
                 }
                 Some(Err(_)) => Outcome::Unknown { reason: "the terminal was closed while printing".into() },
-                None => {
-                    Outcome::Unknown { reason: "the terminal is paused and did not print in time".into() }
-                }
+                None => Outcome::Unknown { reason: "timed out printing to a paused terminal".into() },
             }
         })
     }
@@ -141,7 +139,7 @@ fn block(page: &mut String, about: &AboutIncident, message: &Message, styles: &S
     line("service", &escape_invisible(&about.service_name))?;
     let (named, status) = (incident.urgency.as_str(), incident.status.as_str());
     line("urgency", &format!("{urgency}{named}{urgency:#}, {status}"))?;
-    line("since", &message.to.zone.format_with_zone(incident.created_at))?;
+    line("since", &message.to.zone.format_with_zone(incident.started_at()))?;
     line("for", &escape_invisible(&message.to.name))?;
     if message.may_repeat {
         line("note", "possible duplicate of an earlier message")?;
@@ -249,7 +247,7 @@ mod tests {
     async fn without_a_terminal_it_fails_for_good() {
         let console = Console::new(None, Arc::new(SystemClock::new())).unwrap();
         let outcome = console.send(&fixture::message()).await;
-        assert_eq!(outcome, Outcome::Permanent { reason: "no terminal".into() });
+        assert_eq!(outcome, Outcome::Permanent { reason: "the server is not running in a terminal".into() });
     }
 
     // Virtual time advances whenever the test is idle; the terminal never prints.

@@ -38,6 +38,7 @@ pub fn check_address(
     text: &str,
     country_code: Option<u16>,
 ) -> Result<ContactAddress, AddressError> {
+    address::check_length(text)?;
     let address = match driver_of(channel).addresses {
         // An exported drill stays one when it is applied again.
         _ if channel.spec().canary == Some(text.trim()) => text.trim().to_owned(),
@@ -55,6 +56,7 @@ pub fn check_address(
 /// # Errors
 /// It is invalid for this channel.
 pub fn check_team_address(channel: Channel, text: &str) -> Result<String, AddressError> {
+    address::check_length(text)?;
     if let Addresses::Separate { team, .. } = driver_of(channel).addresses {
         return team(text);
     }

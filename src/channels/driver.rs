@@ -94,6 +94,8 @@ pub(crate) struct Connection {
     pub(crate) route: Route,
     pub(crate) callbacks: Vec<Arc<dyn Callbacks>>,
     pub(crate) polled: Vec<Arc<dyn Polled>>,
+    /// Whether addresses must name their server, because there is no default one.
+    pub(crate) needs_url: bool,
 }
 
 pub(crate) enum Route {
@@ -114,6 +116,6 @@ impl Connection {
     }
 
     pub(crate) fn by(route: Route) -> Self {
-        Self { route, callbacks: Vec::new(), polled: Vec::new() }
+        Self { route, callbacks: Vec::new(), polled: Vec::new(), needs_url: false }
     }
 }

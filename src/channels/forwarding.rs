@@ -256,20 +256,20 @@ impl Forwarding {
             Some(address) => within(&*self.clock, READ_TIMEOUT, self.events.event(address))
                 .await
                 .and_then(Result::ok)
-                .ok_or_else(|| again("the event cannot be read from the store".to_owned()))?,
+                .ok_or_else(|| again("cannot read the event from the store".to_owned()))?,
             None => None,
         };
         // The process may have been frozen during the read, and another one may have sent later events since.
         let ends_by = self.clock.now().plus(self.client.timeout() + CLOCK_SKEW_MAX);
         if !self.queue(forward).is_claimed_by(&self.node, ends_by) {
-            return Err(again("reading the event took too long".to_owned()));
+            return Err(again("timed out reading the event".to_owned()));
         }
         let body = trigger.map(|it| it.body).unwrap_or_default();
         match self.client.send(&destination, event, &body).await {
             None => Ok(Done::NotNeeded),
             Some(Outcome::Sent { .. }) => Ok(Done::Sent),
             Some(Outcome::Permanent { reason }) => {
-                tracing::warn!(forward = %forward.id, dedup_key = ?event.dedup_key, %reason, "an event is not forwarded");
+                tracing::warn!(forward = %forward.id, dedup_key = ?event.dedup_key, %reason, "event could not be forwarded");
                 Ok(Done::Refused(reason.into()))
             }
             Some(Outcome::Retry { reason, after, .. }) => Err((reason.into(), after.unwrap_or_default())),
@@ -291,7 +291,7 @@ impl Forwarding {
             self.commands.submit(Actor::SERVER, None, Operation::AdvanceForward(Box::new(progress))).await;
         result
             .inspect_err(
-                |error| tracing::warn!(forward = %forward.id, %error, "cannot record what was forwarded"),
+                |error| tracing::warn!(forward = %forward.id, %error, "cannot record forwarding progress"),
             )
             .is_ok()
     }

@@ -21,9 +21,9 @@ pub struct HttpClient {
 pub enum Error {
     #[error("{0}")]
     Http(String),
-    #[error("no answer within {} s", .0.as_secs())]
+    #[error("no response within {} s", .0.as_secs())]
     Timeout(Duration),
-    #[error("the receiver answered {0}")]
+    #[error("the endpoint returned {0}")]
     Status(reqwest::StatusCode),
 }
 

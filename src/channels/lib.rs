@@ -6,6 +6,7 @@
 //!
 //! It knows no store and no REST, and does not decide who gets a message, or when it is tried again.
 
+mod address_rules;
 pub mod answers;
 mod buttons;
 mod console;
@@ -44,6 +45,7 @@ pub mod webhook;
 
 use pd_domain::channel::Channel;
 
+pub use self::address_rules::AddressRules;
 pub use self::contact_address::{ContactAddress, check_address, check_team_address};
 use self::driver::Driver;
 pub use self::provider_client::read_secret;

@@ -49,7 +49,7 @@ impl MessageTemplate {
     pub(super) fn read(channel: Channel, file: &Path) -> Result<Self, String> {
         let text = encoding::read_file(file).map_err(|error| error.to_string());
         let template = text.and_then(|text| Self::new(channel, &text));
-        template.map_err(|reason| format!("its template {} cannot be used: {reason}", file.display()))
+        template.map_err(|reason| format!("cannot load template {}: {reason}", file.display()))
     }
 
     fn new(channel: Channel, text: &str) -> Result<Self, String> {
@@ -70,7 +70,11 @@ impl MessageTemplate {
             Ok(text) => message.text = Some(text),
             Err(error) => {
                 let channel = self.channel.name();
-                tracing::warn!(channel, error, "a channel's template failed: sending the built-in text");
+                tracing::warn!(
+                    channel,
+                    error,
+                    "cannot render the channel's template; sending the default message"
+                );
             }
         }
         message
@@ -83,9 +87,9 @@ impl MessageTemplate {
         let document = fields::document(request, &content);
         let text = self.template.render(&fields::values(&document, &content, &BTreeMap::new()))?;
         match lines(&text).trim() {
-            "" => Err("it gives no text".to_owned()),
+            "" => Err("the output is empty".to_owned()),
             text if text.chars().nth(TEXT_CHARS_MAX).is_some() => {
-                Err(format!("it gives more than {TEXT_CHARS_MAX} characters"))
+                Err(format!("the output exceeds {TEXT_CHARS_MAX} characters"))
             }
             text => Ok(text.into()),
         }
@@ -170,8 +174,8 @@ mod tests {
     #[test]
     fn mistakes_are_found_at_the_start() {
         for (template, expected) in [
-            ("{{ titel }}", "`titel` is unknown here"),
-            ("{{ secrets.x }}", "`secrets` is unknown here"),
+            ("{{ titel }}", "unknown variable `titel`"),
+            ("{{ secrets.x }}", "unknown variable `secrets`"),
             ("{{ title", "unexpected end of input"),
             ("{% for it in incidents %}{{ it.title | shout }}{% endfor %}", "filter shout is unknown"),
         ] {

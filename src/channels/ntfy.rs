@@ -33,7 +33,9 @@ pub(crate) const DRIVER: Driver = Driver {
     preview: |message| Preview::titled(message, |_| Publication::new(String::new(), message).message),
     setup: Setup::Section(|section, _| {
         Some(Configured::new(Settings::read(section), |settings, deps| {
-            Connection::direct(Ntfy::new(settings, &deps.settings.proxy, Arc::clone(deps.clock)))
+            let connection =
+                Connection::direct(Ntfy::new(settings, &deps.settings.proxy, Arc::clone(deps.clock)))?;
+            Ok(Connection { needs_url: settings.server.is_none(), ..connection })
         }))
     }),
 };
@@ -50,13 +52,17 @@ pub struct Settings {
 
 impl Settings {
     pub(super) fn read(section: &mut Section<'_, '_>) -> Self {
-        const SERVER: &str = "expected the server's address, such as \"https://ntfy.example.com\"";
+        const SERVER: &str = "expected the server URL, such as \"https://ntfy.example.com\"";
         let server = section.text("server", |text| {
             url(text, SERVER).and_then(|url| if is_origin(&url) { Ok(url) } else { Err(SERVER.to_owned()) })
         });
         let token_file = section.text("token_file", path);
         if section.has("token_file") && !section.has("server") {
-            section.report_key("token_file", "`token_file` needs `server`", "expected the token's server");
+            section.report_key(
+                "token_file",
+                "`token_file` requires `server`",
+                "set `server` to the ntfy server that issued the token",
+            );
         }
         Self { server, token_file, receivers: receivers::Settings::read(section) }
     }
@@ -72,14 +78,14 @@ fn check_address(text: &str) -> Result<String, AddressError> {
         Some(_) => Ok(plain),
         None => Err(AddressError::new(
             text,
-            "the URL of a topic",
-            "it is not a server's address and a name of 1 to 64 letters, digits, `-` or `_`",
-            "give one such as https://ntfy.sh/oncall-x7, and a token or USER:PASSWORD as `secret`",
+            "an ntfy topic URL",
+            "expected a server URL followed by a topic name of 1 to 64 letters, digits, `-` or `_`",
+            "use a URL such as https://ntfy.sh/oncall-x7, and pass a token or USER:PASSWORD as `secret`",
         )),
     }
 }
 
-fn is_topic(text: &str) -> bool {
+pub(crate) fn is_topic(text: &str) -> bool {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
     (1..=TOPIC_CHARS_MAX).contains(&text.len()) && text.chars().all(allowed)
 }
@@ -113,9 +119,9 @@ fn authorize(request: RequestBuilder, secret: &str) -> RequestBuilder {
 
 fn explain(status: StatusCode) -> Option<&'static str> {
     match status {
-        StatusCode::UNAUTHORIZED => Some("the token, or the user and password, are wrong"),
-        StatusCode::FORBIDDEN => Some("the topic needs a token or USER:PASSWORD that may write to it"),
-        StatusCode::BAD_REQUEST => Some("servers keep some names of topics for themselves, such as `app`"),
+        StatusCode::UNAUTHORIZED => Some("invalid token, username or password"),
+        StatusCode::FORBIDDEN => Some("the topic requires a token or USER:PASSWORD with write access"),
+        StatusCode::BAD_REQUEST => Some("some topic names, such as `app`, are reserved by the server"),
         _ => None,
     }
 }
@@ -159,7 +165,7 @@ impl Transport for Ntfy {
         Box::pin(async move {
             let Some((server, topic)) = self.target(&message.to.address) else {
                 return permanent(
-                    "the topic has no server: set `server` in [deliver.ntfy], or give the topic's URL",
+                    "the topic has no server: set `server` in [deliver.ntfy], or use the full topic URL",
                 );
             };
             // The configured token is for its own server only.
@@ -172,7 +178,7 @@ impl Transport for Ntfy {
                 Some(token) => authorize(request, token),
                 None => request,
             };
-            self.receivers.post_explained(server.as_str(), body, complete, explain).await
+            self.receivers.post_explained(server.as_str(), body, complete, |status, _| explain(status)).await
         })
     }
 }

@@ -45,8 +45,8 @@ impl PollPause {
         let pause = {
             let mut latest = self.latest.lock();
             if latest.as_ref().is_none_or(|known| known.problem != problem) {
-                let todo = todo.unwrap_or("nothing: it is tried again");
-                tracing::warn!(provider = self.provider, reason, todo, "cannot ask for answers");
+                let todo = todo.unwrap_or("no action needed; pd retries automatically");
+                tracing::warn!(provider = self.provider, reason, todo, "cannot poll for replies");
             }
             let mut backoff =
                 latest.as_ref().map_or(Backoff::new(self.pause_min, PAUSE_MAX), |known| known.backoff);
@@ -59,7 +59,7 @@ impl PollPause {
 
     pub(super) fn succeeded(&self) {
         if self.latest.lock().take().is_some() {
-            tracing::info!(provider = self.provider, "answers arrive again");
+            tracing::info!(provider = self.provider, "polling for replies has recovered");
         }
     }
 

@@ -111,7 +111,7 @@ impl ProviderClient {
                 })
             }
             None => {
-                Err(Outcome::Unknown { reason: format!("no answer within {} s", self.timeout.as_secs()) })
+                Err(Outcome::Unknown { reason: format!("no response within {} s", self.timeout.as_secs()) })
             }
         }
     }

@@ -33,6 +33,8 @@ pub(crate) struct Provider {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Serves {
     All,
+    /// Phone numbers with a country code.
+    International,
     /// Those that begin with its name and `:`.
     Named,
     /// Those that no other serves. The status shows it only while it has a problem.
@@ -84,11 +86,22 @@ impl Providers {
         self.list.iter().zip(&*self.problems.lock()).filter_map(status).collect()
     }
 
+    pub(crate) fn need_country_code(&self) -> bool {
+        self.list.iter().all(|provider| provider.serves == Serves::International)
+    }
+
+    /// The names by which addresses select a provider.
+    pub(crate) fn address_prefixes(&self) -> impl Iterator<Item = &str> {
+        self.list.iter().filter(|provider| provider.serves == Serves::Named).map(|provider| &*provider.name)
+    }
+
     /// Those that can send to this address; the ones without a recent problem first.
     fn order(&self, address: &str) -> Vec<usize> {
         let is_named = |provider: &Provider| address.split(':').next() == Some(&provider.name);
         let serves = |n: &usize| match self.list[*n].serves {
             Serves::All => true,
+            // If no other provider can take a local number, this one reports why it cannot be dialed.
+            Serves::International => address.starts_with('+') || self.need_country_code(),
             Serves::Named => is_named(&self.list[*n]),
             Serves::Rest => !self.list.iter().any(|other| other.serves == Serves::Named && is_named(other)),
         };
@@ -117,7 +130,8 @@ impl Transport for Providers {
                 let left = self.timeout().saturating_sub(self.clock.monotonic().saturating_sub(began));
                 let share = left / u32::try_from(order.len() - tried).unwrap_or(u32::MAX);
                 let outcome = within(&*self.clock, share, provider.transport.send(message)).await;
-                let late = || Outcome::Unknown { reason: format!("no answer within {} s", share.as_secs()) };
+                let late =
+                    || Outcome::Unknown { reason: format!("no response within {} s", share.as_secs()) };
                 match outcome.unwrap_or_else(late) {
                     sent @ Outcome::Sent { .. } => {
                         self.note(n, None);
@@ -201,6 +215,14 @@ mod tests {
             assert_eq!(providers.send(&fixture::message()).await, expected);
             assert_eq!(second.1.load(SeqCst), asked);
         }
+    }
+
+    #[test]
+    fn a_local_number_skips_providers_that_need_a_country_code() {
+        let transport = Arc::new(Fixed(Outcome::Sent { receipt: "r".to_owned() }, AtomicUsize::new(0)));
+        let mut providers = providers(&[&transport, &transport]);
+        providers.list[0].serves = Serves::International;
+        assert_eq!([providers.order("+15550100100"), providers.order("4711")], [vec![0, 1], vec![1]]);
     }
 
     #[tokio::test]

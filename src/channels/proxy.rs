@@ -89,11 +89,11 @@ impl Proxy {
     /// Logs what applies.
     pub(crate) fn log(&self) {
         for variable in &self.ignored {
-            tracing::warn!(variable, hint = EXPECTED, "a proxy of the environment is ignored");
+            tracing::warn!(variable, hint = EXPECTED, "ignoring an invalid proxy environment variable");
         }
         for (scheme, url) in [("http", &self.http), ("https", &self.https)] {
             if let Some(url) = url {
-                tracing::info!(scheme, proxy = ?url, "requests go through a proxy");
+                tracing::info!(scheme, proxy = ?url, "using a proxy for outbound requests");
             }
         }
     }
@@ -142,9 +142,9 @@ impl Proxy {
 /// with `https`, every refusal is a failure to connect.
 pub(crate) fn refused_login(status: StatusCode) -> Option<Outcome> {
     (status == StatusCode::PROXY_AUTHENTICATION_REQUIRED).then(|| Outcome::Retry {
-        reason: format!("the proxy answered {status}"),
+        reason: format!("the proxy returned {status}"),
         after: None,
-        todo: Some("correct the user name and the password in the proxy's URL"),
+        todo: Some("check the username and password in the proxy URL"),
     })
 }
 
@@ -177,7 +177,7 @@ impl Exception {
         match Host::parse(text.trim_start_matches("*.").trim_matches('.')) {
             Ok(Host::Domain(domain)) => Ok(Self::Domain(domain)),
             Ok(Host::Ipv4(_) | Host::Ipv6(_)) | Err(_) => {
-                Err("expected a domain, an address or a network, without a port, or \"*\"".to_owned())
+                Err("expected a domain, IP address or CIDR range without a port, or \"*\"".to_owned())
             }
         }
     }

@@ -55,10 +55,10 @@ const RECEIPT_EVERY: Duration = Duration::from_secs(5);
 const RECEIPT_READ: Duration = Duration::from_secs(60);
 const IDLE_MAX: Duration = Duration::from_secs(60);
 const WRONG_TOKEN: &str =
-    "write the API token of your application at pushover.net into `token_file` of [deliver.pushover]";
+    "save your application's API token from pushover.net to `token_file` in [deliver.pushover]";
 const NO_DEVICE: &str =
-    "Pushover has no active device for this key: log in to its app, and enable the device";
-const QUOTA: &str = "all messages of this month are used up: buy more at pushover.net";
+    "Pushover has no active device for this key: sign in to the Pushover app and enable the device";
+const QUOTA: &str = "the monthly message quota is used up: buy more capacity at pushover.net";
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Pushover,
@@ -85,7 +85,7 @@ struct Settings {
 impl Settings {
     /// `None`: there is no token.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
-        const URL: &str = "expected the API's address, such as \"https://api.pushover.net\"";
+        const URL: &str = "expected the API URL, such as \"https://api.pushover.net\"";
         let limits = |text: &str| {
             duration_within(text, Duration::from_secs(30), Duration::from_secs(10_800), "30s to 3h")
         };
@@ -102,7 +102,7 @@ impl Settings {
         section.finish();
         if section.is_present() && !section.has("token_file") {
             let hint = "expected `token_file`, the file with your application's API token";
-            section.report_key("token_file", "[deliver.pushover] is not complete", hint);
+            section.report_key("token_file", "[deliver.pushover] is incomplete", hint);
         }
         let api = api.or_else(|| Url::parse("https://api.pushover.net").ok());
         Some(Self { token_file: token_file?, url: api?, sound, retry, expire, timeout })
@@ -118,8 +118,8 @@ fn check_address(text: &str) -> Result<String, AddressError> {
     Err(AddressError::new(
         text,
         "a Pushover key",
-        "it does not have 30 letters and digits",
-        "copy the user key that pushover.net shows, the key of a group, or up to 50 user keys with commas",
+        "expected 30 letters and digits",
+        "use your user key from pushover.net, a group key, or up to 50 comma-separated user keys",
     ))
 }
 
@@ -216,7 +216,7 @@ impl Transport for Pushover {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let Some(Ok(_turn)) = within(&*self.clock, TURN_TIMEOUT, self.turns.acquire()).await else {
-                let reason = "other messages take too long".to_owned();
+                let reason = "timed out waiting for other messages to be sent".to_owned();
                 return Outcome::Retry { reason, after: Some(REPEAT_AFTER), todo: None };
             };
             self.post("messages", &fields(message, &self.settings)).await
@@ -231,7 +231,7 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
     let mut fields =
         vec![("user", message.to.address.clone()), ("title", content.headline), ("message", text)];
     if let Some(url) = answer_url(message) {
-        fields.extend([("url", url), ("url_title", "Answer".to_owned())]);
+        fields.extend([("url", url), ("url_title", "Respond".to_owned())]);
     }
     let tags = ringing_tags(message);
     let priority = if tags.is_empty() {
@@ -304,10 +304,9 @@ fn outcome(answer: &Answer, now: Timestamp) -> Outcome {
         _ if json["token"] == "invalid" => unavailable(Some(IDLE_MAX), Some(WRONG_TOKEN)),
         _ if json["status"].is_number() => Outcome::Permanent { reason },
         // Not Pushover, but something on the way there.
-        _ => unavailable(
-            Some(IDLE_MAX),
-            Some("let this server reach the address in `url` of [deliver.pushover]"),
-        ),
+        _ => {
+            unavailable(Some(IDLE_MAX), Some("check that this server can reach `url` in [deliver.pushover]"))
+        }
     }
 }
 
@@ -416,7 +415,7 @@ impl Rings for Pushover {
                 // A message that is unknown, or does not ring any more, cannot be cancelled later either.
                 Outcome::Sent { .. } | Outcome::Permanent { .. } => true,
                 Outcome::Retry { reason, .. } | Outcome::Unknown { reason } => {
-                    tracing::warn!(reason, "messages by Pushover still ring: cancelling them is tried again");
+                    tracing::warn!(reason, "cannot cancel repeating Pushover notifications; retrying");
                     false
                 }
             }

@@ -1,9 +1,22 @@
 //! Messages to one user that others read, too.
 
-use pd_pipeline::notify::transport::Message;
+use pd_pipeline::notify::transport::{Message, MessageKind, NoticeText};
 
-/// The message without any way to answer, which everybody in the room could take in the recipient's name.
+/// The message without any way to reply or sign in, which everybody in the room could use in the recipient's name.
 pub(super) fn read_only(message: &Message) -> Message {
+    if message.has_credential {
+        let withheld = NoticeText {
+            headline: format!("pd does not post sign-in codes for {} in a shared room", message.to.name),
+            lines: vec!["Use a code sent by email instead.".to_owned()],
+            url: None,
+        };
+        return Message {
+            kind: MessageKind::Notice(withheld),
+            has_credential: false,
+            text: None,
+            ..message.clone()
+        };
+    }
     let mut shown = Message { token: None, ..message.clone() };
     shown.about_mut().iter_mut().for_each(|about| about.answer_url = None);
     // A template has written the links already.

@@ -2,6 +2,8 @@
 
 use pd_base::details::one_line;
 use pd_base::time::Timestamp;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::ResolveReason;
 use pd_domain::incident::Status;
 use pd_domain::purpose::Purpose;
 use pd_domain::shift_notice::ShiftNoticeKind;
@@ -22,7 +24,7 @@ pub(super) fn notice_url(message: &Message) -> Option<&str> {
 
 /// The subject with one of these links, for channels that have only one line.
 pub(super) fn notice_line(message: &Message) -> String {
-    let confirm = confirm_url(message).map(|url| format!(". To confirm it, open {url}"));
+    let confirm = confirm_url(message).map(|url| format!(". To confirm, open {url}"));
     let confirm = confirm.or_else(|| notice_url(message).map(|url| format!(" {url}")));
     subject(message, usize::MAX) + &confirm.unwrap_or_default()
 }
@@ -33,9 +35,9 @@ pub(super) fn subject(message: &Message, chars_max: usize) -> String {
     match &message.kind {
         MessageKind::Incidents(all) => incidents_text(all, chars_max),
         MessageKind::Shift(shift) => shift_text(message, shift),
-        MessageKind::OptedOut => "pd cannot page you by text message: you replied STOP, CANCEL or the like. Text START to the same number".to_owned(),
-        MessageKind::Notice(notice) => cut(&one_line(&notice.headline), chars_max, "…"),
-        MessageKind::Test { code: Some(code), .. } => format!("Your code for pd is {code}"),
+        MessageKind::OptedOut => "pd cannot page you by SMS because you opted out (STOP, CANCEL, etc.). Text START to the same number".to_owned(),
+        MessageKind::Notice(notice) | MessageKind::OutagePage(notice) => cut(&one_line(&notice.headline), chars_max, "…"),
+        MessageKind::Test { code: Some(code), .. } => format!("Your pd code is {code}"),
         MessageKind::Test { code: None, .. } => "Test message: pd can reach you here".to_owned(),
     }
 }
@@ -43,7 +45,7 @@ pub(super) fn subject(message: &Message, chars_max: usize) -> String {
 fn incidents_text(all: &[AboutIncident], chars_max: usize) -> String {
     let Some(about) = all.first() else { return String::new() };
     let more = match all.len() {
-        0 | 1 => String::new(),
+        0 | 1 => alert_count(about).map(|count| format!(" ({count})")).unwrap_or_default(),
         several => format!(" (and {} more)", several - 1),
     };
     let title = one_line(&about.incident.title);
@@ -67,17 +69,33 @@ fn shift_text(message: &Message, shift: &AboutShift) -> String {
 
 /// In the reader's zone: `tomorrow 09:00`, `Monday 12 January 09:00`.
 fn day_and_time(message: &Message, at: Timestamp) -> String {
-    let (today, then) = (message.to.zone.civil(message.at).date(), message.to.zone.civil(at));
-    let format = match then.date() {
-        day if day == today => "today %H:%M",
-        day if today.tomorrow().is_ok_and(|next| next == day) => "tomorrow %H:%M",
-        _ => "%A %-d %B %H:%M",
-    };
-    then.strftime(format).to_string()
+    message.to.zone.format_spoken(at, message.at)
 }
 
-/// What a title begins with if the reader is not simply to respond.
-pub(super) fn kind(about: &AboutIncident) -> &'static str {
+/// `40 alerts`, because a title names only the first. `None` for a single alert.
+pub(super) fn alert_count(about: &AboutIncident) -> Option<String> {
+    let count = about.incident.own_alerts().count();
+    (count > 1).then(|| format!("{count} alerts"))
+}
+
+pub(super) fn merged_into(about: &AboutIncident) -> Option<IncidentNumber> {
+    match about.incident.status {
+        Status::Resolved { reason: ResolveReason::Merged { into }, .. } => Some(into),
+        _ => None,
+    }
+}
+
+/// What a title begins with: the priority, and the kind of message unless it is a page. `P1 Reminder: `.
+pub(super) fn kind(about: &AboutIncident) -> String {
+    if let Some(into) = merged_into(about).filter(|_| !matches!(about.purpose, Purpose::StatusUpdate { .. }))
+    {
+        return format!("Merged into #{into}: ");
+    }
+    let priority = about.priority.map(|level| format!("P{level} ")).unwrap_or_default();
+    priority + purpose_label(about)
+}
+
+pub(super) fn purpose_label(about: &AboutIncident) -> &'static str {
     match about.purpose {
         // By the status at the time of sending: it may have changed again.
         Purpose::StatusChange | Purpose::Post => match about.incident.status {
@@ -85,7 +103,7 @@ pub(super) fn kind(about: &AboutIncident) -> &'static str {
             Status::Acknowledged => "Acknowledged: ",
             Status::Resolved { .. } => "Resolved: ",
         },
-        Purpose::Responder => "Help wanted: ",
+        Purpose::Responder => "Help needed: ",
         Purpose::Reminder => "Reminder: ",
         Purpose::StatusUpdate { .. } => "Update: ",
         Purpose::Triggered

@@ -45,17 +45,18 @@ pub(crate) const DRIVER: Driver = Driver {
 
 /// The URL that Teams shows when a workflow is created.
 fn check_address(text: &str) -> Result<String, AddressError> {
-    const HINT: &str = "create a workflow in Teams from `Send webhook alerts to a chat`, and copy its URL";
-    let refused = |why| Err(AddressError::new(text, "the URL of a Teams workflow", why, HINT));
+    const HINT: &str =
+        "create a workflow in Teams from the `Send webhook alerts to a chat` template and copy its URL";
+    let refused = |why| Err(AddressError::new(text, "a Teams workflow URL", why, HINT));
     let (workflow, mark) = text.trim().strip_suffix(SHARED).map_or((text, ""), |workflow| (workflow, SHARED));
     let plain = address::url(workflow)?;
-    let Ok(url) = Url::parse(&plain) else { return refused("it is no URL") };
+    let Ok(url) = Url::parse(&plain) else { return refused("the URL is malformed") };
     let host = url.host_str().unwrap_or_default();
     if host == "outlook.office.com" || host.ends_with(".webhook.office.com") {
-        return refused("it belongs to a connector, which Microsoft has retired");
+        return refused("Microsoft has retired Office 365 connector URLs");
     }
     let is_signed = url.query_pairs().any(|(name, value)| name == "sig" && !value.is_empty());
-    if is_signed { Ok(plain + mark) } else { refused("its end is missing: `sig=` and a signature") }
+    if is_signed { Ok(plain + mark) } else { refused("the `sig=` parameter at the end is missing") }
 }
 
 #[derive(Debug)]
@@ -79,7 +80,16 @@ impl Transport for Teams {
                 Some(url) => (url, body(&shared_room::read_only(message))),
                 None => (message.to.address.as_str(), body(message)),
             };
-            match self.0.post_explained(url, body.to_string().into_bytes(), |request| request, todo).await {
+            match self
+                .0
+                .post_explained(
+                    url,
+                    body.to_string().into_bytes(),
+                    |request| request,
+                    |status, _| todo(status),
+                )
+                .await
+            {
                 // Whether it posts the card, it does not say.
                 Outcome::Sent { receipt } => Outcome::Sent { receipt: format!("{receipt} by the workflow") },
                 failure @ (Outcome::Retry { .. } | Outcome::Permanent { .. } | Outcome::Unknown { .. }) => {
@@ -94,13 +104,13 @@ impl Transport for Teams {
 fn todo(status: StatusCode) -> Option<&'static str> {
     match status {
         StatusCode::BAD_REQUEST => {
-            Some("the workflow may be switched off, which Microsoft does if it is not used")
+            Some("the workflow may be turned off; Microsoft turns off unused workflows")
         }
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-            Some("let anyone trigger the workflow, and copy its URL again")
+            Some("allow anyone to trigger the workflow, then copy its URL again")
         }
         StatusCode::NOT_FOUND | StatusCode::GONE => {
-            Some("the workflow was deleted, or its owner has left: create a new one")
+            Some("the workflow was deleted or its owner has left: create a new one")
         }
         _ => None,
     }
@@ -193,7 +203,7 @@ fn section(about: &AboutIncident, incident: &IncidentContent, details_bytes: usi
         ("Urgency", &urgency),
         ("Status", incident.status),
         ("Since", &incident.since),
-        ("Why you", incident.why.as_deref().unwrap_or_default()),
+        ("Why", incident.why.as_deref().unwrap_or_default()),
     ];
     let fact = |(name, value): (&str, &str)| {
         let name = json!({"type": "TextRun", "text": format!("{name}: "), "weight": "Bolder"});
@@ -203,6 +213,7 @@ fn section(about: &AboutIncident, incident: &IncidentContent, details_bytes: usi
         "type": "Container", "style": style, "bleed": true, "items": [block(vec![title], "Default")],
     })];
     section.extend(facts.into_iter().filter(|(_, value)| !value.is_empty()).map(fact));
+    section.extend(incident.briefing.iter().map(|(label, value)| fact((label, value))));
     let details = incident.details(details_bytes);
     let lines = details.lines().filter(|line| !line.is_empty()).enumerate();
     section.extend(lines.map(|(n, text)| line(text, if n == 0 { "Medium" } else { "None" })));

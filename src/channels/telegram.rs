@@ -40,9 +40,9 @@ const TEXT_BYTES_MAX: usize = 4_096;
 const BUTTON_BYTES_MAX: usize = 64;
 /// If a message is about too many incidents for one button, the first ones have a button each.
 const INCIDENT_BUTTONS_MAX: usize = 8;
-const WRONG_TOKEN: &str = "write the token that @BotFather shows into `token_file` of [deliver.telegram]";
+const WRONG_TOKEN: &str = "save the token from @BotFather to `token_file` in [deliver.telegram]";
 const OTHER_READER: &str =
-    "create a bot for pd alone: another program has set a webhook, which gets all answers";
+    "create a dedicated bot for pd: another application has set a webhook that receives all replies";
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Telegram,
@@ -64,7 +64,7 @@ struct Settings {
 impl Settings {
     /// `None`: there is no token.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
-        const URL: &str = "expected the Bot API's address, such as \"https://api.telegram.org\"";
+        const URL: &str = "expected the Bot API URL, such as \"https://api.telegram.org\"";
         let token_file = section.text("token_file", path);
         let api = section.text("url", |text| url(text, URL));
         // A message may need two requests within the time that all providers have.
@@ -74,7 +74,7 @@ impl Settings {
         section.finish();
         if section.is_present() && !section.has("token_file") {
             let hint = "expected `token_file`, the file with your bot's token";
-            section.report_key("token_file", "[deliver.telegram] is not complete", hint);
+            section.report_key("token_file", "[deliver.telegram] is incomplete", hint);
         }
         let api = api.or_else(|| Url::parse("https://api.telegram.org").ok());
         Some(Self { token_file: token_file?, url: api?, timeout })
@@ -129,8 +129,8 @@ impl Telegram {
 
     async fn post(&self, message: &Message) -> Result<Receipt, Outcome> {
         let refused = |reason: &str| Outcome::Permanent { reason: reason.to_owned() };
-        let mut address =
-            Address::parse(&message.to.address).ok_or_else(|| refused("the address is no chat"))?;
+        let mut address = Address::parse(&message.to.address)
+            .ok_or_else(|| refused("the address is not a valid chat ID"))?;
         // Once: a group moves when it grows, and its old chat names the new one.
         for _ in 0..2 {
             let body = addressed(shown(message, &address.chat), &address);
@@ -139,11 +139,11 @@ impl Telegram {
                 address.chat = moved;
                 continue;
             }
-            let unnamed = || Outcome::Unknown { reason: "Telegram did not name the message".to_owned() };
+            let unnamed = || Outcome::Unknown { reason: "Telegram did not return a message ID".to_owned() };
             let id = result(&answer)?["message_id"].as_i64().ok_or_else(unnamed)?;
             return Ok(Receipt::new(id, &address.chat, self.bot));
         }
-        Err(refused("the group has moved twice"))
+        Err(refused("the group was migrated more than once"))
     }
 
     /// Does nothing unless the receipt is that of the chat: its number would name another message there.
@@ -260,7 +260,7 @@ fn result(answer: &Answer) -> Result<Value, Outcome> {
     }
     let reason = match json["description"].as_str() {
         Some(description) => description.to_owned(),
-        None => format!("{status}, with an answer that cannot be read"),
+        None => format!("{status} with an unreadable response body"),
     };
     let after = json["parameters"]["retry_after"].as_u64().map(Duration::from_secs).or(answer.retry_after);
     let unavailable = |todo| Outcome::Retry { reason: reason.clone(), after, todo };
@@ -272,7 +272,7 @@ fn result(answer: &Answer) -> Result<Value, Outcome> {
         // The chat does not exist, its user has blocked the bot, or the text is refused.
         _ if status.is_client_error() && json["ok"] == false => Outcome::Permanent { reason },
         _ if status.is_client_error() || status.is_redirection() => {
-            unavailable(Some("let this server reach the address in `url` of [deliver.telegram]"))
+            unavailable(Some("check that this server can reach `url` in [deliver.telegram]"))
         }
         _ => Outcome::Unknown { reason },
     })

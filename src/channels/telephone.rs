@@ -42,9 +42,9 @@ fn read(channel: Channel, section: &mut Section<'_, '_>, shared: &Settings) -> C
         if configured.contains(&name) {
             Ok(name.to_owned())
         } else if configured.is_empty() {
-            Err("no provider is configured for this: add its section, such as [deliver.twilio]".to_owned())
+            Err("no provider is configured for this channel: add a provider section, such as [deliver.twilio]".to_owned())
         } else {
-            Err(format!("expected one of these, which are configured for it: {}", configured.join(", ")))
+            Err(format!("expected one of the providers configured for this channel: {}", configured.join(", ")))
         }
     });
     section.finish();

@@ -15,11 +15,11 @@ use crate::gateway::Gateways;
 use crate::message_template::{MessageTemplate, Templated};
 use crate::preview::Preview;
 use crate::providers::Providers;
-use crate::{DRIVERS, Settings, console, driver_of, twilio};
+use crate::{AddressRules, DRIVERS, Settings, console, driver_of, twilio};
 
 /// Why a channel cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("messages cannot be sent by {}: {reason}", channel.name())]
+#[error("cannot send {} notifications: {reason}", channel.name())]
 pub struct Error {
     channel: Channel,
     reason: String,
@@ -38,6 +38,7 @@ pub struct Transports {
     /// Providers that can be asked for answers.
     pub polled: Vec<Arc<dyn Polled>>,
     templates: BTreeMap<Channel, MessageTemplate>,
+    needs_ntfy_url: bool,
 }
 
 impl Transports {
@@ -76,6 +77,7 @@ impl Transports {
     fn add(&mut self, channel: Channel, connection: Connection, clock: &SharedClock) {
         self.callbacks.extend(connection.callbacks);
         self.polled.extend(connection.polled);
+        self.needs_ntfy_url |= connection.needs_url;
         let mut transport: Arc<dyn Transport> = match connection.route {
             Route::Direct(transport) => transport,
             Route::Providers(list) if list.is_empty() => return,
@@ -95,6 +97,23 @@ impl Transports {
     pub fn usable(&self) -> BTreeSet<Channel> {
         let is_usable = |channel: &Channel| *channel != Channel::Console || console::has_terminal();
         self.by_channel.keys().copied().filter(is_usable).collect()
+    }
+
+    pub fn address_rules(&self) -> AddressRules {
+        let international = self.providers.iter().filter(|(_, providers)| providers.need_country_code());
+        let gateways = self
+            .providers
+            .get(&Channel::Gateway)
+            .into_iter()
+            .flat_map(|providers| providers.address_prefixes());
+        // Every user starts with an email address, and `pd check` reports a missing mail relay once.
+        let optional = Channel::of_users().filter(|channel| *channel != Channel::Email);
+        AddressRules {
+            needs_country_code: international.map(|(channel, _)| *channel).collect(),
+            needs_ntfy_url: self.needs_ntfy_url,
+            gateways: gateways.map(str::to_owned).collect(),
+            without_provider: optional.filter(|channel| !self.by_channel.contains_key(channel)).collect(),
+        }
     }
 
     /// Those whose messages change with their incidents.

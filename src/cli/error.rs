@@ -81,7 +81,7 @@ impl Exit {
 }
 
 pub(super) const TOKEN_HINT: &str =
-    "set a token in PD_TOKEN, or with `pd context add NAME --url URL --token-file FILE`";
+    "run `pd login URL`, set PD_TOKEN, or add a token with `pd context add NAME --url URL --token-file FILE`";
 
 /// An error that the command line itself detects.
 #[derive(Debug, thiserror::Error)]
@@ -136,7 +136,7 @@ impl CliError {
 
     /// The server is unreachable.
     pub(super) fn unreachable(message: impl Into<String>) -> Self {
-        let hint = "`pd spool flush` shows why";
+        let hint = "run `pd spool flush` for details";
         Self { message: message.into(), hint: Some(hint.to_owned()), exit: Exit::Unreachable }
     }
 }
@@ -156,7 +156,7 @@ pub(super) fn report(error: &anyhow::Error) -> Option<ErrorReport> {
         return None;
     }
     let (exit, hint) = classify(error);
-    Some(ErrorReport { exit, message: format!("{error:#}"), hint })
+    Some(ErrorReport { exit, message: pd_base::error_text::hide_passwords(&format!("{error:#}")), hint })
 }
 
 fn classify(error: &anyhow::Error) -> (Exit, Option<String>) {
@@ -190,51 +190,66 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
     match error {
         Error::Unreachable { .. } => (
             Exit::Unreachable,
-            Some("is `pd serve` running there? `pd context show` shows which server is used".to_owned()),
+            Some(
+                "check that `pd serve` is running; `pd context show` shows which server you are using"
+                    .to_owned(),
+            ),
         ),
         Error::Untrusted { remedy: cure, .. } => (Exit::Unreachable, Some(cure.clone())),
         Error::Unavailable { status: 429, .. } => {
-            (Exit::Unreachable, Some("the server is busy: try again in a moment".to_owned()))
+            (Exit::Unreachable, Some("the server is busy; try again in a moment".to_owned()))
         }
         Error::Unavailable { .. } => {
-            (Exit::Unreachable, Some("`pd status` or the server's log may show why".to_owned()))
+            (Exit::Unreachable, Some("run `pd doctor` or check the server log".to_owned()))
         }
+        Error::Auth { is_denied: true, .. } => (Exit::Auth, None),
         Error::Auth { .. } => (Exit::Auth, Some(TOKEN_HINT.to_owned())),
-        Error::NotFound { path, .. } => (Exit::NotFound, Some(lookup::list_hint(path))),
-        Error::Ambiguous { .. } => (Exit::Usage, Some("give more of the id, or the number".to_owned())),
-        Error::PdOnly { .. } => {
-            (Exit::Failed, Some("`pd help pagerduty` lists what works with PagerDuty's own API".to_owned()))
+        Error::NotFound { path, is_unknown_path, .. } => {
+            (Exit::NotFound, lookup::list_hint(path, *is_unknown_path))
         }
-        Error::Refused { message, .. } if requires_from(message) => (
+        Error::Ambiguous { .. } => {
+            (Exit::Usage, Some("use a longer ID prefix, or the incident number".to_owned()))
+        }
+        Error::PdOnly { .. } => (
             Exit::Failed,
-            Some("set PD_FROM, or `from` in the context, to the e-mail address of a user".to_owned()),
+            Some("see `pd help pagerduty` for the commands that work with PagerDuty".to_owned()),
+        ),
+        Error::Refused { code, message, .. } if requires_from(*code, message) => (
+            Exit::Failed,
+            Some("set PD_FROM, or `from` in the context, to a user's email address".to_owned()),
         ),
         Error::Refused { .. } => (Exit::Failed, None),
         Error::InvalidResponse { .. } => {
-            (Exit::Failed, Some("is this the address of a `pd` server? see `pd context show`".to_owned()))
+            (Exit::Failed, Some("check that the URL points to a pd server; see `pd context show`".to_owned()))
         }
         Error::Setup(_) => (Exit::Failed, Some("install root certificates, or set SSL_CERT_FILE".to_owned())),
     }
 }
 
-/// Whether PagerDuty requires the `From` header, the user who makes the request.
-fn requires_from(message: &str) -> bool {
-    message.contains("Requester") || message.contains("From header") || message.contains("`From`")
+/// Whether the request lacks a valid `From` header, which names the user who makes it.
+fn requires_from(code: Option<u64>, message: &str) -> bool {
+    // An unknown user has its own code. A missing header may come with the generic code for invalid input.
+    code == Some(pd_wire::rest::error::NO_REQUESTER.into()) || message.contains("From header")
 }
 
 fn contexts_error(error: &contexts::Error) -> (Exit, Option<String>) {
     use contexts::Error;
     match error {
         Error::Invalid(_) => {
-            (Exit::Usage, Some("correct the file, or point PD_CONFIG to another".to_owned()))
+            (Exit::Usage, Some("fix the file, or set PD_CONFIG to a different one".to_owned()))
         }
         Error::Unwritable { .. } => (Exit::Failed, None),
         Error::Unknown { name, known } => {
             let near = config::nearest(name, known.iter().map(String::as_str));
             let meant = near.map(|name| format!("did you mean `{name}`? "));
-            (Exit::Usage, Some(format!("{}`pd context list` shows them all", meant.unwrap_or_default())))
+            (
+                Exit::Usage,
+                Some(format!("{}run `pd context list` to list contexts", meant.unwrap_or_default())),
+            )
         }
-        Error::Exists(name) => (Exit::Usage, Some(format!("`pd context add {name} --force` replaces it"))),
+        Error::Exists(name) => {
+            (Exit::Usage, Some(format!("use `pd context add {name} --force` to overwrite it")))
+        }
         Error::NoToken { .. } => (Exit::Auth, None),
     }
 }
@@ -242,7 +257,9 @@ fn contexts_error(error: &contexts::Error) -> (Exit, Option<String>) {
 fn spool_hint(error: &spool::Error) -> Option<&'static str> {
     match error {
         spool::Error::Disk { .. } => None,
-        spool::Error::Full => Some("`pd spool flush` sends the queued events, `pd spool drop` deletes them"),
+        spool::Error::Full => {
+            Some("run `pd spool flush` to send the queued events, or `pd spool drop` to delete them")
+        }
         spool::Error::Busy => Some("try again in a moment"),
     }
 }
@@ -274,17 +291,22 @@ mod tests {
         check(CliError::unreachable("no").into(), 6, "pd spool flush");
         check(anyhow::anyhow!("no"), 1, "");
         check(pd_client::Error::Unreachable { url: url(), reason: "r".into() }.into(), 6, "pd serve");
-        check(unavailable(503).into(), 6, "pd status");
+        check(unavailable(503).into(), 6, "pd doctor");
         check(unavailable(429).into(), 6, "busy");
-        check(pd_client::Error::Auth { message: "m".into() }.into(), 4, "PD_TOKEN");
-        let not_found = |path: &str| pd_client::Error::NotFound { message: "m".into(), path: path.into() };
+        check(pd_client::Error::Auth { message: "m".into(), is_denied: false }.into(), 4, "PD_TOKEN");
+        let not_found = |path: &str| pd_client::Error::NotFound {
+            message: "m".into(),
+            path: path.into(),
+            is_unknown_path: false,
+        };
         check(not_found("/incidents/12").into(), 5, "pd list --all");
         check(not_found("/schedules/P1A2B3C/overrides/Q1").into(), 5, "pd override list");
         let several = pd_client::Error::Ambiguous { name: "Q1A2".into(), candidates: vec!["Q1A2B".into()] };
-        check(several.into(), 2, "more of the id");
+        check(several.into(), 2, "longer ID prefix");
         check(pd_client::Error::PdOnly { path: "/undo".into() }.into(), 1, "pd help pagerduty");
         check(
-            pd_client::Error::Refused { status: 400, message: "m".into(), errors: Vec::new() }.into(),
+            pd_client::Error::Refused { status: 400, code: None, message: "m".into(), errors: Vec::new() }
+                .into(),
             1,
             "",
         );

@@ -23,7 +23,7 @@ pub(super) struct Global {
     #[arg(long, global = true, value_name = "NAME")]
     #[arg(help_heading = HEADING)]
     pub(super) context: Option<String>,
-    /// Use this server; commas separate fallbacks [env: PD_URL]
+    /// Server URL, or a comma-separated list for failover [env: PD_URL]
     #[arg(long, global = true, value_name = "URL", value_delimiter = ',')]
     #[arg(value_parser = contexts::url, conflicts_with = "context", help_heading = HEADING)]
     pub(super) url: Vec<Url>,
@@ -35,36 +35,36 @@ pub(super) struct Global {
     #[arg(help_heading = HEADING, hide_possible_values = true)]
     #[arg(long_help = "Output format: table, wide, json, jsonl, yaml, csv or name")]
     pub(super) output: Option<Format>,
-    /// Print ids only
+    /// Print only IDs
     #[arg(short, long, global = true, help_heading = HEADING)]
     pub(super) quiet: bool,
-    /// Only these columns, by name and in this order; `--columns help` lists them
+    /// Columns to show, in order; use `--columns help` to list them
     #[arg(long, global = true, value_name = "NAME", value_delimiter = ',', help_heading = HEADING)]
     #[arg(conflicts_with_all = ["jq", "template", "quiet"])]
     pub(super) columns: Vec<String>,
-    /// Sort by this column; `-` reverses
+    /// Sort by this column; prefix it with `-` for descending order
     #[arg(long, global = true, value_name = "COLUMN", value_parser = Sort::parse, help_heading = HEADING)]
     #[arg(allow_hyphen_values = true)]
     pub(super) sort: Option<Sort>,
-    /// Print rows whose column contains this text
+    /// Show only rows where COLUMN contains TEXT
     ///
-    /// May be given several times.
+    /// Can be repeated.
     #[arg(long, global = true, value_name = "COLUMN=TEXT", value_parser = column_text, help_heading = HEADING)]
     pub(super) filter: Vec<(String, String)>,
-    /// Print no header above columns
+    /// Omit the header row
     #[arg(long, global = true, help_heading = HEADING)]
     pub(super) no_header: bool,
-    /// Keep CSV exact in pipes and files, also cells that a spreadsheet would run as formulas
+    /// Do not escape spreadsheet formulas in CSV written to a pipe or file
     #[arg(long, global = true, help_heading = HEADING)]
     pub(super) csv_exact: bool,
-    /// Prevent formulas in CSV, which is the default, in spite of --csv-exact
+    /// Escape spreadsheet formulas in CSV (the default); overrides --csv-exact
     #[arg(long, global = true, hide = true)]
     pub(super) csv_safe: bool,
-    /// Filter the JSON with jq
+    /// Filter JSON output with a jq expression
     #[arg(long, global = true, value_name = "FILTER", value_parser = Filter::parse, help_heading = HEADING)]
     #[arg(conflicts_with_all = ["template", "quiet"])]
     pub(super) jq: Option<Filter>,
-    /// Format the JSON with a Jinja template
+    /// Format JSON output with a Jinja template
     #[arg(long, global = true, value_name = "TEMPLATE", value_parser = Template::parse)]
     #[arg(help_heading = HEADING, conflicts_with = "quiet")]
     pub(super) template: Option<Template>,
@@ -73,18 +73,18 @@ pub(super) struct Global {
     pub(super) no_pager: bool,
     /// Disable prompts
     ///
-    /// A command that needs an answer fails.
+    /// Commands that require input fail instead.
     #[arg(long, global = true, help_heading = HEADING)]
     pub(super) no_input: bool,
-    /// Use colour: auto, always or never
+    /// When to use color: auto, always or never
     #[arg(long, global = true, env = "PD_COLOR", hide_env_values = true, value_name = "WHEN")]
     #[arg(default_value = "auto", hide_possible_values = true, help_heading = HEADING)]
     pub(super) color: ColorMode,
-    /// Timeout of one request
+    /// Timeout for each request
     #[arg(long, global = true, env = "PD_TIMEOUT", hide_env_values = true, value_name = "DURATION")]
     #[arg(default_value = "10s", value_parser = patience, help_heading = HEADING)]
     pub(super) timeout: Duration,
-    /// How long to retry an unreachable server [default: 5s for events, 2s for the rest]
+    /// How long to retry an unreachable server [default: 5s for events, 2s otherwise]
     #[arg(long, global = true, env = "PD_RETRY", hide_env_values = true, value_name = "DURATION")]
     #[arg(value_parser = length, help_heading = HEADING)]
     pub(super) retry: Option<Duration>,
@@ -142,13 +142,16 @@ impl Global {
         let json = matches!(format, Format::Json | Format::Jsonl);
         let has_columns = matches!(format, Format::Table | Format::Wide | Format::Csv);
         let clash = match () {
-            () if self.jq.is_some() && !json => "--jq prints the result of its filter",
-            () if self.template.is_some() && !json => "--template prints the filled template",
-            () if !self.columns.is_empty() && !has_columns => "only table, wide and csv have columns",
+            () if self.jq.is_some() && !json => "--jq",
+            () if self.template.is_some() && !json => "--template",
+            () if !self.columns.is_empty() && !has_columns => "--columns",
             () => return Ok(()),
         };
         if self.sources.get("output") == Some(&ValueSource::CommandLine) {
-            return Err(CliError::usage(format!("{clash}, so this format cannot be used"), "leave out -o"));
+            return Err(CliError::usage(
+                format!("{clash} cannot be used with this output format"),
+                "remove -o",
+            ));
         }
         self.output = None;
         Ok(())
@@ -181,7 +184,7 @@ fn column_text(text: &str) -> Result<(String, String), String> {
 
 fn patience(text: &str) -> Result<Duration, String> {
     match length(text) {
-        Ok(duration) if duration.is_zero() => Err("expected more than zero".to_owned()),
+        Ok(duration) if duration.is_zero() => Err("must be greater than zero".to_owned()),
         other => other,
     }
 }

@@ -6,10 +6,12 @@
 mod child;
 mod client;
 mod configuration;
+mod confirmation;
 mod dry_run;
 mod edit;
 mod error;
 mod global;
+mod grammar;
 mod incidents;
 mod input;
 mod lookup;
@@ -27,9 +29,11 @@ mod tests;
 mod time_args;
 
 use std::ffi::OsString;
+use std::io::Write as _;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use pd_base::error_text::hide_passwords;
 use pd_client::Secret;
 
 use crate::client::{api, complete, completions, context, help, help_layout, man, overview, spool};
@@ -55,12 +59,12 @@ use pagerduty_cli::Translation;
 use session::Session;
 
 const QUICK_START: &str = "\
-On-call alerting that loses nothing.
+On-call alerting that never loses an alert.
 
 Usage: pd COMMAND
 
 Common commands:
-  tui               Open the terminal UI; `pd` alone does, on a terminal
+  tui               Open the terminal UI (the default on a terminal)
   trigger SUMMARY   Trigger an incident
   list              List open incidents
   show INCIDENT     Show an incident with its alerts and timeline
@@ -69,6 +73,8 @@ Common commands:
   resolve INCIDENT  Resolve an incident
   snooze INCIDENT   Snooze an incident
   note INCIDENT     Add a note
+  page WHO MESSAGE  Page a person, team or service
+  me                Show your shifts and incidents
   oncall            Show who is on call
   undo              Undo your last action
   status            Show server status
@@ -76,12 +82,14 @@ Common commands:
   demo              Run a demo server
   serve             Run the server
 
-An incident is named by its number, id or dedup key.
-`pd --help` lists all commands, `pd COMMAND --help` has examples.";
+New here? Run `pd demo`, `pd setup` or `pd login URL`.
+Refer to an incident by its number, ID or dedup key.
+Run `pd --help` for all commands, or `pd COMMAND --help` for examples.";
 
-/// On-call alerting that loses nothing
+/// On-call alerting that never loses an alert
 #[derive(Debug, Parser)]
 #[command(name = "pd", version, after_long_help = help_footer(), disable_help_subcommand = true)]
+#[command(mut_subcommands(grammar::apply))]
 struct Cli {
     #[command(flatten)]
     global: Global,
@@ -92,17 +100,25 @@ struct Cli {
 /// In the order and the groups of `pd --help`, which begin with the commands that `overview` names.
 #[derive(Debug, Subcommand)]
 enum Command {
+    Demo(demo::Args),
+    Setup(setup::Args),
+    Login(client::login::Login),
+    Import(import::Args),
     Trigger(trigger::Args),
     List(list::Args),
     Show(show::Args),
-    Watch(watch::Args),
     #[command(visible_alias = "acknowledge")]
     Ack(ack::Args),
+    #[command(alias = "close")]
     Resolve(resolve::Args),
     Snooze(snooze::Args),
-    Undo(undo::Args),
     Note(note::Args),
+    Page(incidents::page::Args),
+    #[command(visible_alias = "whoami")]
+    Me(incidents::me::Args),
     Tui(tui::Args),
+    Watch(watch::Args),
+    Undo(undo::Args),
     Log(log::Args),
     Wait(wait::Args),
     Unack(unack::Args),
@@ -112,15 +128,21 @@ enum Command {
     Urgency(change::Urgency),
     Priority(change::Priority),
     Responder(responder::Args),
+    Lead(incidents::coordinate::Lead),
+    Bridge(incidents::coordinate::Bridge),
+    Rename(incidents::coordinate::Rename),
     Link(link::Args),
     Update(update::Update),
     Subscribe(update::Subscribe),
+    Postmortem(incidents::postmortem::Args),
     Open(open::Args),
     Explain(explain::Args),
     Message(message::Args),
     Oncall(oncall::Args),
     Schedule(schedule::Args),
+    Shifts(on_call::shifts::Args),
     Override(overrides::Args),
+    #[command(visible_alias = "timeoff", alias = "vacation")]
     Away(on_call::away::Args),
     Cover(on_call::cover::Args),
     Handoff(on_call::handoff::Args),
@@ -133,6 +155,7 @@ enum Command {
     Check(check::Args),
     Report(report::Args),
     Service(service::Args),
+    Apply(apply::Args),
     Rule(rule::Args),
     Maintenance(maintenance::Args),
     Integration(integration::Args),
@@ -144,17 +167,15 @@ enum Command {
     Exec(exec::Args),
     Webhook(webhook::Args),
     Forward(forward::Args),
-    Apply(apply::Args),
+    BusinessService(services::business_service::Args),
     Export(export::Args),
-    Setup(setup::Args),
-    Import(import::Args),
     Audit(audit::Args),
+    #[command(visible_alias = "token")]
     Key(key::Args),
     Session(configuration::sessions::Args),
     Serve(serve::Args),
     Status(status::Args),
     Doctor(doctor::Args),
-    Demo(demo::Args),
     Drill(drill::Args),
     Backup(backup::Args),
     Restore(restore::Args),
@@ -164,7 +185,6 @@ enum Command {
     Config(config::Args),
     Admin(admin::Args),
     Context(context::Args),
-    Login(client::login::Login),
     Logout(client::login::Logout),
     Api(api::Args),
     Spool(spool::Args),
@@ -205,7 +225,21 @@ fn parse_or_translate(args: &[OsString]) -> Result<Cli, ExitCode> {
         return prompt_for_missing(incomplete);
     }
     let words: Option<Vec<String>> = args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
-    match words.map_or(Translation::NotApplicable, |words| pagerduty_cli::translate(&words)) {
+    let translation = words.map_or(Translation::NotApplicable, |words| pagerduty_cli::translate(&words));
+    if let Some(expanded) = grammar::expand_shortcut(&problem, args) {
+        let is_ours = match &translation {
+            Translation::Translated(_) => false,
+            Translation::NotApplicable => true,
+            // Options of the community CLI are better explained by its own error.
+            Translation::Unsupported(_) => parse(&expanded).err().is_none_or(|problem| {
+                !problem.use_stderr() || problem.kind() == clap::error::ErrorKind::MissingRequiredArgument
+            }),
+        };
+        if is_ours {
+            return parse_or_translate(&expanded);
+        }
+    }
+    match translation {
         Translation::NotApplicable => Err(print_clap_error(&problem, args)),
         Translation::Unsupported(complaint) => {
             let mut out = Output::new(Global::for_errors(global::wants_json(args)).output_options());
@@ -270,7 +304,7 @@ fn execute(mut cli: Cli) -> ExitCode {
         None if tui::opens_by_default(&session) => Command::Tui(tui::Args::default()).run(&mut session),
         None => session.out.text(QUICK_START).map(|()| Exit::Ok).map_err(Into::into),
     };
-    session.warn_if_stale();
+    session.print_response_warnings();
     let exit = result.unwrap_or_else(|error| session.report_error(&error));
     ExitCode::from(exit.code())
 }
@@ -297,6 +331,12 @@ impl Command {
             Self::Urgency(args) => session.run_command(change::urgency, args),
             Self::Priority(args) => session.run_command(change::priority, args),
             Self::Responder(args) => session.run_command(responder::run, args),
+            Self::Page(args) => session.run_command(incidents::page::run, args),
+            Self::Me(args) => session.run_command(incidents::me::run, args),
+            Self::Lead(args) => session.run_command(incidents::coordinate::lead, args),
+            Self::Bridge(args) => session.run_command(incidents::coordinate::bridge, args),
+            Self::Rename(args) => session.run_command(incidents::coordinate::rename, args),
+            Self::Postmortem(args) => session.run_command(incidents::postmortem::run, args),
             Self::Link(args) => session.run_command(link::run, args),
             Self::Update(args) => session.run_command(update::update, args),
             Self::Subscribe(args) => session.run_command(update::subscribe, args),
@@ -304,6 +344,7 @@ impl Command {
             Self::Explain(args) => session.run_command(explain::run, args),
             Self::Message(args) => session.run_command(message::run, args),
             Self::Oncall(args) => session.run_command(oncall::run, args),
+            Self::Shifts(args) => session.run_command(on_call::shifts::run, args),
             Self::Schedule(args) => session.run_command(schedule::run, args),
             Self::Override(args) => session.run_command(overrides::run, args),
             Self::Policy(args) => session.run_command(policy::run, args),
@@ -329,6 +370,7 @@ impl Command {
             Self::Channel(args) => session.run_command(team_channel::run, args),
             Self::Webhook(args) => session.run_command(webhook::run, args),
             Self::Forward(args) => session.run_command(forward::run, args),
+            Self::BusinessService(args) => session.run_command(services::business_service::run, args),
             Self::Report(args) => session.run_command(report::run, args),
             // Without a handler, Ctrl-C also ends it while it waits for an answer.
             Self::Setup(args) => session.run_async(async |session| setup::run(session, args).await),
@@ -371,11 +413,13 @@ fn print_clap_error(problem: &clap::Error, args: &[OsString]) -> ExitCode {
         let _ = out.text(&problem.render().ansi().to_string());
         return ExitCode::SUCCESS;
     }
+    let original = problem.render().to_string();
+    let text = hide_passwords(&original);
     if !global::wants_json(args) {
-        let _ = problem.print();
+        // clap quotes the rejected value, and prints in color only its own text.
+        let _ = if text == original { problem.print() } else { std::io::stderr().write_all(text.as_bytes()) };
         return ExitCode::from(u8::try_from(problem.exit_code()).unwrap_or(Exit::Usage.code()));
     }
-    let text = problem.render().to_string();
     let message = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
     let mut out = Output::new(Global::for_errors(true).output_options());
     out.error(Exit::Usage.name(), Exit::Usage.code(), message, suggestions::hint(problem).as_deref());

@@ -1,20 +1,25 @@
 //! `list`, `show` and `delete` of configuration objects. Each command describes its kind in an [`Object`].
 
+use anyhow::Context as _;
 use clap::Arg;
-use http::Method;
 use pd_base::kind::Kind;
 use pd_client::{Client, Request, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::endpoints;
+use pd_wire::param;
 use pd_wire::rest::reference::AnyObject;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::confirmation::Confirmation;
 use super::dry_run::DryRun;
 use super::error::{CliError, Exit};
 use super::lookup;
 use super::output::{Column, TimeFormat, Tone, escape};
 use super::references::{self, UsedBy};
 use super::session::Session;
+use pd_base::encoding::shell_quote;
 
 /// How the objects of a kind are shown and deleted.
 pub(super) struct Object<T: 'static> {
@@ -31,7 +36,7 @@ pub(super) struct Object<T: 'static> {
 /// The argument of `list`.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct NamePart {
-    /// Only names that contain this text
+    /// Show only names that contain this text
     #[arg(value_name = "PART")]
     part: Option<String>,
 }
@@ -39,29 +44,56 @@ pub(super) struct NamePart {
 /// The argument of `show`; [`takes`] says which kind it names.
 #[derive(Debug, clap::Args)]
 pub(super) struct Name {
-    /// Name or id, or the beginning of one
+    /// Name or ID, or a unique prefix
     pub(super) name: String,
 }
 
 /// The arguments of a deletion that the name confirms; [`takes`] says of which kind.
 #[derive(Debug, clap::Args)]
 pub(super) struct Deletion {
-    /// Name or id
+    /// Name or ID
     pub(super) name: String,
-    /// Confirm with the name instead of a prompt
+    /// Skip the prompt by passing the name as confirmation
     #[arg(long, value_name = "NAME")]
     confirm: Option<String>,
+    #[command(flatten)]
+    confirmation: Confirmation,
     #[command(flatten)]
     dry: DryRun,
 }
 
-/// The arguments of a deletion without a confirmation; [`takes`] says of which kind.
+impl Deletion {
+    pub(super) async fn find(
+        &self,
+        session: &mut Session,
+        client: &Client,
+        kind: Kind,
+    ) -> anyhow::Result<Typed<AnyObject>> {
+        // If the name is not typed again, part of it must not be enough.
+        if self.confirmation.yes && self.confirm.is_none() {
+            lookup::find_for_removal(session, client, kind, &self.name).await
+        } else {
+            lookup::find(client, kind, &self.name).await
+        }
+    }
+}
+
+/// The object that a command ends or deletes; [`takes`] says of which kind.
 #[derive(Debug, clap::Args)]
-pub(super) struct Removal {
-    /// Name or id
+pub(super) struct Ending {
+    /// Name or ID
     name: String,
     #[command(flatten)]
     dry: DryRun,
+}
+
+/// The arguments of a deletion that scripts need not confirm.
+#[derive(Debug, clap::Args)]
+pub(super) struct Removal {
+    #[command(flatten)]
+    object: Ending,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 /// Sets the kind that an argument names. Completion finds it by the placeholder.
@@ -70,7 +102,7 @@ pub(super) fn takes(kind: Kind) -> impl FnOnce(Arg) -> Arg {
 }
 
 impl<T: DeserializeOwned> Object<T> {
-    /// Without `show`.
+    /// Without a description of its own; see [`Self::show_columns`].
     pub(super) const fn new(kind: Kind, columns: &'static [Column<T>]) -> Self {
         Self { kind, columns, include: &[], describe: |_, _| String::new(), used_by: None }
     }
@@ -78,24 +110,24 @@ impl<T: DeserializeOwned> Object<T> {
     /// Lists the objects with this part in their name.
     pub(super) async fn list(&self, session: &mut Session, args: NamePart) -> anyhow::Result<Exit> {
         let client = session.client().await?;
-        let request = Request::get(format!("/{}", self.kind.names().plural));
+        let request = endpoints::list(self.kind);
         let request = match args.part {
-            Some(part) => request.with("query", part),
+            Some(part) => request.with(param::QUERY, part),
             None => request,
         };
         self.print_list(session, &client, &request).await
     }
 
     /// Prints the objects that the request gets.
-    pub(super) async fn print_list(
+    pub(super) async fn print_list<R>(
         &self,
         session: &mut Session,
         client: &Client,
-        request: &Request,
+        request: &Call<R>,
     ) -> anyhow::Result<Exit> {
         session.out.check_columns(self.columns)?;
         let names = self.kind.names();
-        let found = client.all_at::<T>(request, names.plural).await?;
+        let found = client.all_at::<T>(&request.into(), names.plural).await?;
         session.out.allow_pager();
         session.list(names.singular, &found, self.columns, &format!("no {}", names.plural.replace('_', " ")))
     }
@@ -104,13 +136,20 @@ impl<T: DeserializeOwned> Object<T> {
         let client = session.client().await?;
         let names = self.kind.names();
         let id = lookup::id(&client, self.kind, &args.name).await?;
-        let mut request = Request::get(format!("/{}/{id}", names.plural));
+        let mut request = endpoints::get(self.kind, &id).context("objects of this kind cannot be shown")?;
         for part in self.include {
-            request = request.with("include[]", *part);
+            request = request.with(param::INCLUDE, *part);
         }
-        let found = client.one_at::<T>(&request, names.singular).await?;
+        let found = client.one_at::<T>(&Request::from(&request), names.singular).await?;
         session.out.allow_pager();
         self.print(session, &found, |format| (self.describe)(&found, format))
+    }
+
+    /// `show` for a kind whose columns say all that there is to know.
+    pub(super) async fn show_columns(&self, session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
+        let client = session.client().await?;
+        let found = lookup::find_as::<T>(&client, self.kind, &args.name).await?;
+        self.print(session, &found, |format| describe_row(&*found, self.columns, format))
     }
 
     /// Prints the object, or its description for people.
@@ -130,7 +169,7 @@ impl<T: DeserializeOwned> Object<T> {
         delete(session, self.kind, self.used_by, args).await
     }
 
-    /// Deletes an object without a confirmation, and returns it. `None`: a dry run, which has printed `what`.
+    /// Deletes an object after a prompt on a terminal, and returns it. `None`: a dry run, which has printed `what`.
     pub(super) async fn remove(
         &self,
         session: &mut Session,
@@ -138,25 +177,32 @@ impl<T: DeserializeOwned> Object<T> {
         what: impl FnOnce(&T) -> String,
     ) -> anyhow::Result<Option<Typed<T>>> {
         let client = session.client().await?;
-        let found = self.find_for_removal(session, &client, args, what).await?;
-        if let Some(it) = &found {
-            request_deletion(&client, self.kind, self.used_by, &lookup::any_object(it)).await?;
+        let object = lookup::find_for_removal(session, &client, self.kind, &args.object.name).await?;
+        if args.object.dry.is_set() {
+            check_deletion(&client, self.kind, self.used_by, &object).await?;
         }
-        Ok(found)
+        let found = lookup::read_as::<T>(object.clone())?;
+        let what = what(&found);
+        if args.object.dry.report(session, self.kind.names().singular, &found, &what)?.is_some() {
+            return Ok(None);
+        }
+        args.confirmation.ask(session, &what)?;
+        request_deletion(&client, self.kind, self.used_by, &object).await?;
+        Ok(Some(found))
     }
 
-    /// As [`Self::remove`], without deleting the object.
-    pub(super) async fn find_for_removal(
+    /// Finds an object to end. `None`: a dry run, which has printed `what`.
+    pub(super) async fn find_to_end(
         &self,
         session: &mut Session,
         client: &Client,
-        args: &Removal,
+        args: &Ending,
         what: impl FnOnce(&T) -> String,
     ) -> anyhow::Result<Option<Typed<T>>> {
-        let it =
-            lookup::read_as::<T>(lookup::find_for_removal(session, client, self.kind, &args.name).await?)?;
-        let dry_run = args.dry.report(session, self.kind.names().singular, &it, &what(&it))?;
-        Ok(Some(it).filter(|_| dry_run.is_none()))
+        let found = lookup::find_for_removal(session, client, self.kind, &args.name).await?;
+        let found = lookup::read_as::<T>(found)?;
+        let dry_run = args.dry.report(session, self.kind.names().singular, &found, &what(&found))?;
+        Ok(Some(found).filter(|_| dry_run.is_none()))
     }
 }
 
@@ -167,42 +213,56 @@ async fn delete(
     args: &Deletion,
 ) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let it = lookup::find(&client, kind, &args.name).await?;
+    let it = args.find(session, &client, kind).await?;
     let name = it.display_name().unwrap_or_default();
     let label = kind.names().label;
     let shown = escape(name);
-    if args.dry.is_set()
-        && let Some(error) = references::in_use_error(&client, kind, used_by, &it, "").await
-    {
-        return Err(error.into());
+    if args.dry.is_set() {
+        check_deletion(&client, kind, used_by, &it).await?;
     }
-    let what = format!("delete the {label} {shown}");
+    let what = format!("delete {label} {shown}");
     if let Some(exit) = args.dry.report(session, kind.names().singular, &it, &what)? {
         return Ok(exit);
     }
     let typed = match &args.confirm {
         Some(typed) => typed.clone(),
+        None if args.confirmation.yes => name.to_owned(),
         None if session.out.can_prompt() => {
-            let question = format!("This deletes the {label} {shown} permanently. Type its name to confirm:");
+            let question = format!("This will permanently delete {label} {shown}. Type its name to confirm:");
             session.out.prompt(&question)?
         }
         None => {
-            let message = format!("deleting the {label} {shown} needs a confirmation");
-            return Err(CliError::usage(message, format!("add --confirm '{shown}'")).into());
+            let message = format!("deleting {label} {shown} requires confirmation");
+            return Err(
+                CliError::usage(message, format!("add --yes, or --confirm {}", shell_quote(&shown))).into()
+            );
         }
     };
     if typed != name && typed != it.head.id {
-        let message = format!("`{}` is not the name of the {label} {shown}", escape(&typed));
+        let message = format!("`{}` does not match the name of {label} {shown}", escape(&typed));
         return Err(CliError::usage(message, "nothing was deleted").into());
     }
     request_deletion(&client, kind, used_by, &it).await?;
-    session.out.object(
-        kind.names().singular,
-        &it,
-        |_| format!("deleted the {label} {shown}"),
-        session.now(),
-    )?;
+    session.out.object(kind.names().singular, &it, |_| format!("deleted {label} {shown}"), session.now())?;
     Ok(Exit::Ok)
+}
+
+/// Fails if the server would reject the deletion.
+async fn check_deletion(
+    client: &Client,
+    kind: Kind,
+    used_by: Option<UsedBy>,
+    object: &AnyObject,
+) -> anyhow::Result<()> {
+    if let Some(error) = references::in_use_error(client, kind, used_by, object, "").await {
+        return Err(error.into());
+    }
+    let check = endpoints::CHECK_DELETION.call_at((&kind.names().plural, &object.head.id));
+    match client.call(&check).await {
+        // PagerDuty and earlier releases cannot check.
+        Ok(_) | Err(pd_client::Error::PdOnly { .. } | pd_client::Error::NotFound { .. }) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 async fn request_deletion(
@@ -211,8 +271,8 @@ async fn request_deletion(
     used_by: Option<UsedBy>,
     it: &AnyObject,
 ) -> anyhow::Result<()> {
-    let path = format!("/{}/{}", kind.names().plural, it.head.id);
-    match client.send(&Request::command(Method::DELETE, path, json!({})).with_key(client.fresh_key())).await {
+    let call = endpoints::delete(kind, &it.head.id).context("objects of this kind cannot be deleted")?;
+    match client.execute(call).await {
         Ok(_) => Ok(()),
         // The server's text does not name the users of the object: PagerDuty's clients compare it.
         Err(error @ pd_client::Error::Refused { .. }) => {
@@ -236,6 +296,19 @@ pub(super) fn head(
         told += &format!("{line}\n");
     }
     told + &format!("{}\n\n", Tone::Faint.paint(&format!("id {}", escape(id))))
+}
+
+/// A line for each column that has a value.
+pub(super) fn describe_row<T>(item: &T, columns: &[Column<T>], format: &TimeFormat) -> String {
+    let width = columns.iter().map(|column| column.title.len()).max().unwrap_or_default();
+    let mut text = String::new();
+    for column in columns {
+        let value = (column.cell)(item, format).to_string();
+        if !value.is_empty() {
+            text += &format!("{:<width$}  {value}\n", column.title.to_lowercase());
+        }
+    }
+    text
 }
 
 /// The JSON of an object, with one more field.

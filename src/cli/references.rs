@@ -1,11 +1,11 @@
 //! Names what still uses an object that cannot be deleted, where the server only says that something does.
 
 use pd_base::kind::Kind;
+use pd_client::Client;
 use pd_client::names::shorten;
-use pd_client::{Client, Request};
+use pd_wire::endpoints;
 use pd_wire::rest::escalation_policy::{EscalationPolicy, EscalationRule};
 use pd_wire::rest::reference::AnyObject;
-use pd_wire::rest::service::Service;
 
 use super::error::CliError;
 use super::output::escape;
@@ -24,12 +24,11 @@ impl UsedBy {
     async fn usages(self, client: &Client, id: &str) -> Option<Vec<Usage>> {
         Some(match self {
             Self::Policies => {
-                let policies =
-                    client.all::<EscalationPolicy>(&Request::get("/escalation_policies")).await.ok()?;
+                let policies = client.all(&endpoints::LIST_POLICIES.call()).await.ok()?;
                 policies.iter().flat_map(|policy| levels_with_target(policy, id)).collect()
             }
             Self::Services => {
-                let services = client.all::<Service>(&Request::get("/services")).await.ok()?;
+                let services = client.all(&endpoints::LIST_SERVICES.call()).await.ok()?;
                 let using = services.iter().filter(|service| service.escalation_policy.id == id);
                 using.map(|service| usage(Kind::Service, &service.name)).collect()
             }
@@ -39,8 +38,8 @@ impl UsedBy {
     /// What to do first.
     fn hint(self) -> &'static str {
         match self {
-            Self::Policies => "take it out of the escalation policy first",
-            Self::Services => "give the service another escalation policy first",
+            Self::Policies => "remove it from the escalation policy first",
+            Self::Services => "switch the service to another escalation policy first",
         }
     }
 }
@@ -80,7 +79,7 @@ fn levels_with_target(policy: &EscalationPolicy, id: &str) -> Vec<Usage> {
 }
 
 fn usage(kind: Kind, name: &str) -> Usage {
-    Usage { name: name.to_owned(), description: format!("the {} `{}`", kind.names().label, escape(name)) }
+    Usage { name: name.to_owned(), description: format!("{} `{}`", kind.names().label, escape(name)) }
 }
 
 fn describe_usages(kind: Kind, name: &str, usages: &[Usage], hint: &str) -> CliError {
@@ -92,7 +91,7 @@ fn describe_usages(kind: Kind, name: &str, usages: &[Usage], hint: &str) -> CliE
             shorten(all, LISTED_MAX, "more").iter().map(|line| format!("\n  {line}")).collect()
         }
     };
-    CliError::refused(format!("the {} `{name}` is used by{users}", kind.names().label), hint)
+    CliError::refused(format!("{} `{name}` is used by{users}", kind.names().label), hint)
 }
 
 #[cfg(test)]
@@ -110,14 +109,14 @@ mod tests {
         ]});
         let levels = levels_with_target(&tolerant::read(&policy).unwrap(), "PS");
         let said: Vec<_> = levels.iter().map(|it| it.description.as_str()).collect();
-        assert_eq!(said, ["the escalation policy `shop`, level 1", "the escalation policy `shop`, level 3"]);
+        assert_eq!(said, ["escalation policy `shop`, level 1", "escalation policy `shop`, level 3"]);
         assert_eq!(
             describe_usages(Kind::Schedule, "primary", &levels[1..], UsedBy::Policies.hint()).full_text(),
-            "the schedule `primary` is used by the escalation policy `shop`, level 3: take it out of the escalation \
-             policy first"
+            "schedule `primary` is used by escalation policy `shop`, level 3: remove it from the \
+             escalation policy first"
         );
         let many: Vec<_> = (0..12).map(|n| usage(Kind::Service, &n.to_string())).collect();
         let many = describe_usages(Kind::Policy, "primary", &many, "").full_text();
-        assert!(many.contains("\n  the service `9`\n  and 2 more"), "{many}");
+        assert!(many.contains("\n  service `9`\n  and 2 more"), "{many}");
     }
 }

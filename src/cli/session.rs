@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -23,6 +23,7 @@ use url::Url;
 
 use super::error::{CliError, Exit, report};
 use super::global::Global;
+use super::object::describe_row;
 use super::output::{Column, Item, Output};
 use crate::incidents::view::count_of;
 
@@ -38,7 +39,9 @@ pub(super) struct Session {
     pub(super) out: Output,
     clock: SharedClock,
     ids: SharedIds,
-    saw_stale: Arc<AtomicBool>,
+    warnings: Arc<pd_client::ResponseWarnings>,
+    /// Whether requests were made without a token.
+    is_signed_out: bool,
 }
 
 impl Session {
@@ -49,12 +52,30 @@ impl Session {
             out,
             clock: Arc::new(SystemClock::new()),
             ids: Arc::new(SystemIds),
-            saw_stale: Arc::default(),
+            warnings: Arc::default(),
+            is_signed_out: false,
         }
     }
 
-    pub(super) fn warn_if_stale(&mut self) {
-        if self.saw_stale.load(Ordering::Relaxed) {
+    pub(super) fn saw_stale(&self) -> bool {
+        self.warnings.saw_stale.load(Ordering::Relaxed)
+    }
+
+    /// For a command that has already explained the outage.
+    pub(super) fn forget_stale(&self) {
+        self.warnings.saw_stale.store(false, Ordering::Relaxed);
+    }
+
+    pub(super) fn saw_buffered(&self) -> bool {
+        self.warnings.saw_buffered.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn print_response_warnings(&mut self) {
+        if self.saw_buffered() {
+            self.out.warn(
+                "the server cannot reach its database, so it has buffered the event on its own disk; see `pd status`",
+            );
+        } else if self.saw_stale() {
             self.out.warn("the server could not sync with its database, so this data may be out of date");
         }
     }
@@ -93,6 +114,10 @@ impl Session {
 
     /// Prints the error and returns its exit code.
     pub(super) fn report_error(&mut self, error: &anyhow::Error) -> Exit {
+        if self.is_signed_out && matches!(error.downcast_ref(), Some(pd_client::Error::Auth { .. })) {
+            return CliError::auth("you are not signed in", "run `pd login`, or set PD_TOKEN")
+                .print(&mut self.out);
+        }
         match report(error) {
             Some(report) => {
                 let (code, exit) = (report.exit.name(), report.exit.code());
@@ -119,6 +144,18 @@ impl Session {
         Ok(Exit::Ok)
     }
 
+    /// Prints one row of a list: in text output, a line for each column.
+    pub(super) fn show_row<T>(
+        &mut self,
+        kind: &str,
+        item: &impl Item<T>,
+        columns: &[Column<T>],
+    ) -> anyhow::Result<Exit> {
+        let now = self.now();
+        self.out.object(kind, item, |format| describe_row(item.fields(), columns, format), now)?;
+        Ok(Exit::Ok)
+    }
+
     pub(super) fn clock(&self) -> &SharedClock {
         &self.clock
     }
@@ -138,7 +175,7 @@ impl Session {
 
     pub(super) fn directories(&self) -> anyhow::Result<BaseDirs> {
         BaseDirs::from_env(env).ok_or_else(|| {
-            CliError::usage("there is no home directory", "set HOME to an absolute path").into()
+            CliError::usage("cannot determine the home directory", "set HOME to an absolute path").into()
         })
     }
 
@@ -154,7 +191,9 @@ impl Session {
         let contexts = Contexts::load(&self.contexts_file()?)?;
         if contexts.is_exposed() {
             let path = contexts.path().display();
-            self.out.warn(&format!("others can read the tokens in {path}: chmod 600 {path}"));
+            self.out.warn(&format!(
+                "{path} contains tokens and is readable by other users; run `chmod 600 {path}`"
+            ));
         }
         Ok(contexts)
     }
@@ -177,7 +216,7 @@ impl Session {
 
     fn warn_exposed(&mut self, path: &Path) {
         let path = path.display();
-        self.out.warn(&format!("others can read the token in {path}: chmod 600 {path}"));
+        self.out.warn(&format!("token file {path} is readable by other users; run `chmod 600 {path}`"));
     }
 
     /// The context that options or the environment name, or else the current one.
@@ -185,10 +224,11 @@ impl Session {
         let (context, _) = self.explicit_target()?;
         let name = context.as_deref().or(contexts.current()).ok_or_else(|| {
             CliError::usage(
-                "no server is set up",
-                match Path::new(crate::server::serve::SYSTEM_CONFIG).exists() {
-                    true => "`sudo pd setup` finds the one on this machine; or `pd context add NAME --url URL --token-file FILE`",
-                    false => "start one with `pd serve`, or name one: `pd context add NAME --url URL --token-file FILE`",
+                "no server is configured",
+                if Path::new(crate::server::serve::SYSTEM_CONFIG).exists() {
+                    "run `sudo pd setup` to use the server on this machine, or `pd login URL` to sign in to one"
+                } else {
+                    "run `pd login URL` to sign in to a server, or `pd serve` to start one"
                 },
             )
         })?;
@@ -219,11 +259,13 @@ impl Session {
         }
         if let Some(from) = self.global.from.clone().or_else(|| env("PD_FROM")) {
             let from = contexts::from(&from);
-            target.from = Some(from.map_err(|hint| CliError::usage("PD_FROM is no address", hint))?);
+            target.from =
+                Some(from.map_err(|hint| CliError::usage("invalid email address in PD_FROM", hint))?);
         }
         if let Some(server) = env("PD_SERVER") {
             let server = ServerKind::parse(&server);
-            target.server = Some(server.map_err(|hint| CliError::usage("PD_SERVER names no server", hint))?);
+            target.server =
+                Some(server.map_err(|hint| CliError::usage("invalid server type in PD_SERVER", hint))?);
         }
         Ok(target)
     }
@@ -247,7 +289,7 @@ impl Session {
         let urls = env("PD_URL").unwrap_or_default();
         let urls: Result<Vec<_>, _> =
             urls.split(',').filter(|url| !url.is_empty()).map(contexts::url).collect();
-        let urls = urls.map_err(|hint| CliError::usage("PD_URL is no address", hint))?;
+        let urls = urls.map_err(|hint| CliError::usage("invalid URL in PD_URL", hint))?;
         let context = env("PD_CONTEXT").filter(|_| urls.is_empty());
         Ok((context, urls))
     }
@@ -279,6 +321,7 @@ impl Session {
     /// A client for requests. Sends spooled events first.
     pub(super) async fn client(&mut self) -> anyhow::Result<Client> {
         let target = self.target()?;
+        self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
         let client = self.new_client(target, RETRY)?;
         if !self.flush(&client).await {
             // After a reboot, no background process sends the rest.
@@ -296,13 +339,13 @@ impl Session {
     /// A client for another server; ignores the spool.
     pub(super) fn client_with(&self, target: Target, patience: Timeouts) -> anyhow::Result<Client> {
         Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
-            .reporting_stale_to(Arc::clone(&self.saw_stale)))
+            .reporting_to(Arc::clone(&self.warnings)))
     }
 
     fn new_client(&self, target: Target, retry: Duration) -> anyhow::Result<Client> {
         let patience = Timeouts { attempt: self.global.timeout, total: self.global.retry.unwrap_or(retry) };
         Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
-            .reporting_stale_to(Arc::clone(&self.saw_stale)))
+            .reporting_to(Arc::clone(&self.warnings)))
     }
 
     pub(super) fn spool(&self) -> anyhow::Result<Spool> {
@@ -342,7 +385,7 @@ impl Session {
                 flushed.can_send()
             }
             Err(error) => {
-                self.out.warn(&format!("cannot send what is spooled: {error}"));
+                self.out.warn(&format!("cannot send queued events: {error}"));
                 true
             }
         }
@@ -350,16 +393,19 @@ impl Session {
 
     pub(super) fn report_flushed(&mut self, flushed: &FlushResult) {
         if flushed.sent > 0 {
-            self.out.note(&format!("sent {} that waited in the spool", count_of(flushed.sent, "event")));
+            self.out.note(&format!("sent {} from the spool", count_of(flushed.sent, "event")));
         }
         for (name, reason) in &flushed.rejected {
             let name = super::output::escape(name);
             let reason = super::output::escape(reason);
-            self.out.warn(&format!("a spooled event was moved aside as rejected: {name}: {reason}"));
+            self.out.warn(&format!("the server rejected a queued event: {name}: {reason}"));
         }
         if flushed.stale > 0 {
             let events = count_of(flushed.stale, "event");
-            self.out.warn(&format!("{events} in the spool older than a day: `pd spool flush --stale` sends, `pd spool drop --all` drops"));
+            self.out.warn(&format!(
+                "the spool contains {events} older than a day; send with `pd spool flush --stale`, or \
+                 discard with `pd spool drop --all`"
+            ));
         }
     }
 }
@@ -376,7 +422,7 @@ pub(super) fn read_stdin() -> anyhow::Result<String> {
     let mut bytes = Vec::new();
     std::io::stdin().take(MAX + 1).read_to_end(&mut bytes).context("cannot read standard input")?;
     if bytes.len() as u64 > MAX {
-        anyhow::bail!(CliError::usage("standard input is longer than 512 KiB", "send less of it"));
+        anyhow::bail!(CliError::usage("standard input exceeds 512 KiB", "reduce the size of the input"));
     }
     encoding::decode_strict(bytes, None).context("cannot read standard input")
 }
@@ -401,7 +447,7 @@ pub(super) fn incident_names(given: Vec<String>) -> anyhow::Result<Vec<String>> 
         }
     }
     if names.is_empty() {
-        anyhow::bail!(CliError::usage("no incident is named", "give numbers, ids or dedup keys"));
+        anyhow::bail!(CliError::usage("no incidents specified", "pass incident numbers, IDs or dedup keys"));
     }
     Ok(names)
 }
@@ -410,7 +456,11 @@ pub(super) fn incident_names(given: Vec<String>) -> anyhow::Result<Vec<String>> 
 type Work<'s> = LocalBoxFuture<'s, anyhow::Result<Exit>>;
 
 fn block_on(work: Work<'_>) -> anyhow::Result<Exit> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?.block_on(work)
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?
+        .block_on(work)
 }
 
 async fn until_ctrl_c(work: Work<'_>) -> anyhow::Result<Exit> {

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 use super::*;
 
+mod grammar;
 mod released;
 
 #[test]
@@ -81,7 +82,7 @@ fn understands_or_refuses() {
     check("pd assign 12 --to ann --policy x", false);
     check("pd escalate 12 --level 0", false);
     check("pd merge 12", false);
-    check("pd urgency middling 12", false);
+    check("pd urgency high", false);
     check("pd responder add 12", false);
     check("pd ack 1 Q1A2B3C4D5E6F7 disk-full", true);
     check("pd acknowledge 1", true);

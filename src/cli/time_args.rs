@@ -1,25 +1,19 @@
-//! Parses and formats times in a time zone.
+//! Times in arguments and messages: which time zone applies. `pd_base::time` parses and formats them.
 
-mod length;
-mod read;
-mod words;
+mod prompts;
 
-use std::time::Duration;
-
-use jiff::civil::DateTime;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use pd_base::address;
 use pd_base::time::Timestamp;
+use pd_base::time::parse::{self, TimeError, TimeParser};
 use pd_base::zone::Zone;
 
 use super::error::CliError;
 use super::output::escape;
 use super::session;
 
-pub(super) use length::length;
-pub(super) use read::Direction;
-
-const MINUTE: Duration = Duration::from_secs(60);
+pub(super) use pd_base::time::parse::{Direction, length};
+pub(super) use prompts::{ZoneChoice, parse_range};
 
 pub(super) fn local_zone() -> TimeZone {
     TimeZone::system()
@@ -27,10 +21,7 @@ pub(super) fn local_zone() -> TimeZone {
 
 /// Local time, with the date if it is not today's.
 pub(super) fn local_time(at: Timestamp, now: Timestamp) -> String {
-    let zone = local_zone();
-    let (then, now) = (to_civil(at, &zone), to_civil(now, &zone));
-    let form = if then.date() == now.date() { "%H:%M:%S" } else { "%m-%d %H:%M:%S" };
-    then.strftime(form).to_string()
+    Zone::from(local_zone()).format_near_exact(at, now)
 }
 
 /// `local`, or an IANA time zone.
@@ -39,8 +30,12 @@ pub(super) fn parse_zone(name: &str) -> anyhow::Result<TimeZone> {
         return Ok(local_zone());
     }
     let known = address::time_zone(name).map_err(|refused| {
-        let message = format!("there is no time zone `{name}`: {}", refused.why);
-        CliError::usage(message, format!("{}, or `local`", refused.cure))
+        let message = format!("unknown time zone `{name}`: {}", refused.why);
+        let separator = if refused.cure.ends_with('?') { "" } else { ";" };
+        CliError::usage(
+            message,
+            format!("{}{separator} `local` selects this machine's time zone", refused.cure),
+        )
     })?;
     Ok(TimeZoneDatabase::bundled().get(&known)?)
 }
@@ -48,7 +43,7 @@ pub(super) fn parse_zone(name: &str) -> anyhow::Result<TimeZone> {
 /// `--zone`, where a command takes times.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct ZoneArgs {
-    /// Time zone, such as Europe/Berlin [default: yours]
+    /// Time zone, such as Europe/Berlin [default: your local time zone]
     #[arg(long, value_name = "ZONE")]
     pub(super) zone: Option<String>,
 }
@@ -78,72 +73,62 @@ impl WallClock {
     }
 
     pub(super) fn zone_name(&self) -> anyhow::Result<&str> {
-        let unnamed =
-            || CliError::usage("your time zone has no name", "give one: --zone Europe/Berlin").into();
+        let unnamed = || {
+            CliError::usage(
+                "cannot determine the name of your time zone",
+                "specify one, such as --zone Europe/Berlin",
+            )
+            .into()
+        };
         self.zone.iana_name().ok_or_else(unnamed)
     }
 
     /// A start time.
     pub(super) fn parse_start(&self, typed: &str) -> anyhow::Result<Timestamp> {
-        // The current minute means now.
-        self.parse(typed, Direction::Ahead(self.now.minus(MINUTE)))
+        self.parser().start(typed).map_err(usage_error)
     }
 
     /// An end time, which is after `start`.
     pub(super) fn parse_end(&self, typed: &str, start: Timestamp) -> anyhow::Result<Timestamp> {
-        self.parse(typed, Direction::Ahead(start))
-    }
-
-    /// `dec 28..jan 3`, or one day. A last day without a time of day counts whole.
-    pub(super) fn parse_days(&self, typed: &str) -> anyhow::Result<(Timestamp, Timestamp)> {
-        let both =
-            ["...", "..", "…", "–", " - ", " to ", " until "].iter().find_map(|it| typed.split_once(it));
-        let (first, last) = both.map_or((typed, typed), |(first, last)| (first.trim(), last.trim()));
-        let zone = Zone::from(self.zone.clone());
-        let midnight = |at: Timestamp| zone.instant(zone.civil(at).date().into());
-        let just_before = |at: Timestamp| Direction::Ahead(at.minus(Duration::from_millis(1)));
-        let mut start =
-            self.parse(if first.is_empty() { "now" } else { first }, just_before(midnight(self.now)))?;
-        if start.since(self.now) > Duration::from_hours(330 * 24) {
-            // A day of the last weeks means that the time has begun already.
-            start = self.parse(first, Direction::Near)?;
-        }
-        let end = self.parse(last, just_before(midnight(start)))?;
-        let has_time = end != midnight(end) || last.contains(':') || last.to_lowercase().contains("midnight");
-        let end = match zone.civil(end).date().tomorrow() {
-            Ok(next) if !has_time => zone.instant(next.into()),
-            _ if end <= start && both.is_some() => self.parse_end(last, start)?,
-            _ => end,
-        };
-        if end <= start {
-            let hint = "give a day, or a start and an end: 'dec 28..jan 3', 'friday 14:00..18:00'";
-            return Err(
-                CliError::usage(format!("`{}` has no end after its start", escape(typed)), hint).into()
-            );
-        }
-        Ok((start, end))
+        self.parser().end(typed, start).map_err(usage_error)
     }
 
     pub(super) fn parse(&self, typed: &str, toward: Direction) -> anyhow::Result<Timestamp> {
-        let read = read::read(typed, self.now, &self.zone, toward);
-        read.map_err(|unclear| CliError::usage(unclear.message, unclear.hint).into())
+        self.parser().parse(typed, toward).map_err(usage_error)
+    }
+
+    /// A range, or one day. A last day without a time of day counts whole.
+    pub(super) fn parse_days(&self, typed: &str) -> anyhow::Result<(Timestamp, Timestamp)> {
+        self.parser().range(typed).map_err(usage_error)
     }
 
     /// `from Sat 19 Dec 2026 22:00 to Sun 20 Dec 2026 02:00 Europe/Berlin`
     pub(super) fn format_span(&self, start: Timestamp, end: Timestamp) -> String {
-        format!("from {} to {}", Zone::from(self.zone.clone()).format(start), self.format(end))
+        self.formatter().format_span(start, end)
     }
 
     /// `Sat 19 Dec 2026 22:00 Europe/Berlin`
     pub(super) fn format(&self, at: Timestamp) -> String {
-        Zone::from(self.zone.clone()).format_with_zone(at)
+        self.formatter().format_with_zone(at)
     }
+
+    pub(super) fn formatter(&self) -> Zone {
+        Zone::from(self.zone.clone())
+    }
+
+    fn parser(&self) -> TimeParser {
+        TimeParser::new(self.formatter(), self.now)
+    }
+}
+
+fn usage_error(error: TimeError) -> anyhow::Error {
+    CliError::usage(error.message, error.hint).into()
 }
 
 /// A local time within a sentence: `Sat 19 Dec 2026 22:00`; where local time is UTC, in the API's format.
 pub(super) fn sentence_time(at: Timestamp) -> String {
-    let zone = local_zone();
-    if zone.to_offset(to_jiff(at)).is_zero() { at.to_iso() } else { Zone::from(zone).format(at) }
+    let zone = Zone::from(local_zone());
+    if zone.offset(at) == 0 { at.to_iso() } else { zone.format(at) }
 }
 
 /// A time of the API as local time: `Sat 19 Dec 2026 22:00 Europe/Berlin`.
@@ -153,8 +138,7 @@ pub(super) fn zoned_time(iso: &str) -> String {
 
 /// A time of the day as the API takes it: `22:00`.
 pub(super) fn time_of_day(typed: &str) -> anyhow::Result<String> {
-    let read = read::time_of_day(typed);
-    let time = read.map_err(|unclear| CliError::usage(unclear.message, unclear.hint))?;
+    let time = parse::time_of_day(typed).map_err(usage_error)?;
     Ok(time.strftime("%H:%M").to_string())
 }
 
@@ -162,7 +146,7 @@ pub(super) fn time_of_day(typed: &str) -> anyhow::Result<String> {
 pub(super) fn hours(typed: &str) -> anyhow::Result<[String; 2]> {
     let both = typed.split_once(['-', '–']).or_else(|| typed.split_once(" to "));
     let (start, end) = both.ok_or_else(|| {
-        CliError::usage(format!("`{}` has no start and end", escape(typed)), "write hours as 09:00-17:00")
+        CliError::usage(format!("invalid time range `{}`", escape(typed)), "use a range such as 09:00-17:00")
     })?;
     let time = |text: &str| match text.trim().trim_end_matches(":00").parse::<u8>() {
         Ok(hour @ 0..=24) => Ok(format!("{:02}:00", hour % 24)),
@@ -175,8 +159,8 @@ pub(super) fn hours(typed: &str) -> anyhow::Result<[String; 2]> {
 fn detect_zone() -> anyhow::Result<TimeZone> {
     match (TimeZone::try_system(), session::env("TZ")) {
         (Err(_), Some(tz)) => Err(CliError::usage(
-            format!("TZ is `{tz}`, which is no time zone"),
-            "set it to one such as Europe/Berlin, or give --zone",
+            format!("unknown time zone `{tz}` in TZ"),
+            "set TZ to a zone such as Europe/Berlin, or pass --zone",
         )
         .into()),
         // Containers and small systems have no /etc/localtime, which means UTC.
@@ -184,18 +168,23 @@ fn detect_zone() -> anyhow::Result<TimeZone> {
     }
 }
 
-pub(super) fn to_civil(at: Timestamp, zone: &TimeZone) -> DateTime {
-    zone.to_datetime(to_jiff(at))
-}
-
-fn to_jiff(at: Timestamp) -> jiff::Timestamp {
-    jiff::Timestamp::from_millisecond(at.as_millis()).unwrap_or(jiff::Timestamp::MAX)
-}
-
-/// `Mon 05 Jan 09:00`
+/// `Mon 5 Jan 09:00`
 pub(super) fn short_time(at: Timestamp, zone: &TimeZone) -> String {
-    to_civil(at, zone).strftime("%a %d %b %H:%M").to_string()
+    Zone::from(zone.clone()).format_short(at)
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn schedule_zone_applies_unless_another_is_named() {
+        let now = Timestamp::parse("2026-12-18T17:48:00Z").unwrap();
+        let shown = |named| WallClock::of(named, Some("Asia/Tokyo"), now).map(|clock| clock.format(now));
+        assert_eq!(shown(None).unwrap(), "Sat 19 Dec 2026 02:48 Asia/Tokyo");
+        assert_eq!(shown(Some("schedule")).unwrap(), "Sat 19 Dec 2026 02:48 Asia/Tokyo");
+        assert_eq!(shown(Some("europe/berlin")).unwrap(), "Fri 18 Dec 2026 18:48 Europe/Berlin");
+        assert!(shown(Some("Europe/Berln")).is_err());
+    }
+}

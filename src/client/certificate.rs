@@ -21,6 +21,15 @@ pub(super) fn diagnose(error: &(dyn Error + 'static), host: &str) -> Option<Cert
     Some(explain(wrong, host))
 }
 
+/// Whether the server responded to the TLS handshake with something else, such as plain HTTP.
+pub(super) fn is_not_tls(error: &(dyn Error + 'static)) -> bool {
+    let mut causes = std::iter::successors(Some(error), |error| (*error).source());
+    matches!(
+        causes.find_map(tls_error),
+        Some(rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType))
+    )
+}
+
 /// Finds the TLS error, which I/O errors contain without naming it as their source.
 fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
     let within = || tls_error(error.downcast_ref::<io::Error>()?.get_ref()?);
@@ -35,51 +44,54 @@ fn explain(wrong: &CertificateError, host: &str) -> CertificateProblem {
         let millis = i64::try_from(seconds).unwrap_or(i64::MAX).saturating_mul(1000);
         Timestamp::from_millis(millis).to_iso()
     };
-    let renew = || "give the server a new one; it reads the files again on SIGHUP".to_owned();
-    let clock = || "wait, or correct this machine's clock".to_owned();
+    let renew = || "install a new certificate on the server and send it SIGHUP to reload".to_owned();
+    let clock = || "wait until it becomes valid, or fix this machine's clock".to_owned();
     let (reason, cure) = match wrong {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => (
-            "its certificate is self-signed, or signed by an authority that this machine does not know"
-                .to_owned(),
-            format!("if it is yours, {trust}; for an authority, use the authority's certificate"),
+            "the certificate is self-signed or issued by an unknown CA".to_owned(),
+            format!(
+                "if you trust the certificate, {trust}; if a private CA issued it, use the CA certificate \
+                 instead"
+            ),
         ),
         CertificateError::NotValidForNameContext { presented, .. } => {
             // `DnsName("example.org")`
             let names: Vec<&str> =
                 presented.iter().map(|name| name.split('"').nth(1).unwrap_or(name)).collect();
-            let names = if names.is_empty() { "no name at all".to_owned() } else { names.join(", ") };
+            let names = if names.is_empty() { "no hostnames".to_owned() } else { names.join(", ") };
             (
-                format!("its certificate is for {names}, not for {host}"),
-                format!("use a name that it contains, or create a new one with {named}"),
+                format!("the certificate is valid for {names}, not {host}"),
+                format!("use a hostname listed in the certificate, or issue a new one with {named}"),
             )
         }
         CertificateError::NotValidForName => (
-            format!("its certificate is not for {host}"),
-            format!("use a name that it contains, or create a new one with {named}"),
+            format!("the certificate is not valid for {host}"),
+            format!("use a hostname listed in the certificate, or issue a new one with {named}"),
         ),
         CertificateError::ExpiredContext { not_after, .. } => {
-            (format!("its certificate was valid until {}", day(not_after.as_secs())), renew())
+            (format!("the certificate expired at {}", day(not_after.as_secs())), renew())
         }
-        CertificateError::Expired => ("its certificate has expired".to_owned(), renew()),
+        CertificateError::Expired => ("the certificate has expired".to_owned(), renew()),
         CertificateError::NotValidYetContext { not_before, .. } => {
-            (format!("its certificate is valid from {} on", day(not_before.as_secs())), clock())
+            (format!("the certificate is not valid until {}", day(not_before.as_secs())), clock())
         }
-        CertificateError::NotValidYet => ("its certificate is not valid yet".to_owned(), clock()),
-        CertificateError::Revoked => ("its certificate was revoked".to_owned(), renew()),
+        CertificateError::NotValidYet => ("the certificate is not valid yet".to_owned(), clock()),
+        CertificateError::Revoked => ("the certificate has been revoked".to_owned(), renew()),
         // The default of `openssl req -x509`.
         CertificateError::Other(other)
             if other.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
         {
             (
-                "its certificate is the self-signed one of an authority, which no server may use".to_owned(),
+                "a self-signed CA certificate cannot be used as a server certificate".to_owned(),
                 format!(
-                    "create a new one with `-addext basicConstraints=critical,CA:FALSE` and {named}, and {trust}"
+                    "issue a new one with `-addext basicConstraints=critical,CA:FALSE` and {named}, then \
+                     {trust}"
                 ),
             )
         }
         other => (
-            format!("its certificate is not accepted: {other}"),
-            "`openssl s_client -connect HOST:PORT` shows it".to_owned(),
+            format!("invalid certificate: {other}"),
+            "inspect it with `openssl s_client -connect HOST:PORT`".to_owned(),
         ),
     };
     CertificateProblem { reason, remedy: cure }
@@ -107,16 +119,16 @@ mod tests {
         check(CertificateError::UnknownIssuer, "self-signed", TRUST_CERTIFICATE_HINT);
         check(CertificateError::BadSignature, "self-signed", TRUST_CERTIFICATE_HINT);
         for (presented, said) in [
-            (vec!["DnsName(\"b.example\")".to_owned()], "is for b.example, not for a.example"),
-            (Vec::new(), "no name at all"),
+            (vec!["DnsName(\"b.example\")".to_owned()], "is valid for b.example, not a.example"),
+            (Vec::new(), "no hostnames"),
         ] {
             let wrong = CertificateError::NotValidForNameContext { expected: expected.clone(), presented };
             check(wrong, said, "subjectAltName=DNS:a.example");
         }
         let expired = CertificateError::ExpiredContext { time: second(90_000), not_after: second(86_400) };
-        check(expired, "until 1970-01-02", "SIGHUP");
+        check(expired, "expired at 1970-01-02", "SIGHUP");
         let early = CertificateError::NotValidYetContext { time: second(1), not_before: second(86_400) };
-        check(early, "from 1970-01-02", "clock");
+        check(early, "not valid until 1970-01-02", "clock");
         let other = diagnose(&io::Error::other("refused"), "a.example");
         assert_eq!(other, None);
     }

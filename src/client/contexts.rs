@@ -34,15 +34,15 @@ pub enum Error {
     Invalid(#[from] config::Error),
     #[error("cannot write {}: {reason}", path.display())]
     Unwritable { path: PathBuf, reason: io::Error },
-    #[error("no context is called `{name}`")]
+    #[error("context `{name}` not found")]
     Unknown {
         name: String,
         /// The names of all contexts.
         known: Vec<String>,
     },
-    #[error("there is a context called `{0}` already")]
+    #[error("context `{0}` already exists")]
     Exists(String),
-    #[error("cannot get the token of context `{name}`: {reason}")]
+    #[error("cannot get the token for context `{name}`: {reason}")]
     NoToken { name: String, reason: String },
 }
 
@@ -257,7 +257,7 @@ fn parse_contexts(top: &mut Section<'_, '_>) -> (Option<String>, BTreeMap<String
     }
     if let Some(name) = current.as_ref().filter(|name| !contexts.contains_key(*name)) {
         let known = contexts.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-        top.report_key("current", format!("no context is called `{name}`"), format!("contexts: {known}"));
+        top.report_key("current", format!("context `{name}` not found"), format!("contexts: {known}"));
     }
     (current, contexts)
 }
@@ -282,8 +282,8 @@ fn parse_context(name: &str, section: &mut Section<'_, '_>) -> Option<Context> {
     }
     let mut sources: Vec<_> = [inline, file, command].into_iter().flatten().collect();
     if sources.len() > 1 {
-        let message = "only one of `token`, `token_file` and `token_command` can be";
-        section.report_key("token", message, "remove the others");
+        let message = "only one of `token`, `token_file` and `token_command` can be set";
+        section.report_key("token", message, "keep only one of them");
     }
     let (name, urls, token) = (name.to_owned(), urls?, sources.pop());
     Some(Context { name, urls, token, routing_key, from, server, read_only, accent })
@@ -298,7 +298,7 @@ fn parse_accent(text: &str) -> Result<String, String> {
     if exact || COLOURS.contains(&text) {
         Ok(text.to_owned())
     } else {
-        Err(format!("expected {}, or a colour such as \"#ff8800\"", COLOURS.join(", ")))
+        Err(format!("expected {}, or a color such as \"#ff8800\"", COLOURS.join(", ")))
     }
 }
 
@@ -307,8 +307,9 @@ fn parse_accent(text: &str) -> Result<String, String> {
 /// # Errors
 /// What is wrong, and what is expected.
 pub fn from(text: &str) -> Result<String, String> {
-    address::email(text)
-        .map_err(|refused| format!("{}: expected a user's, such as \"ann@example.com\"", refused.why))
+    address::email(text).map_err(|refused| {
+        format!("{}: expected a user's email address, such as \"ann@example.com\"", refused.why)
+    })
 }
 
 /// Parses the URL of a server.
@@ -316,7 +317,7 @@ pub fn from(text: &str) -> Result<String, String> {
 /// # Errors
 /// What is wrong, and what is expected.
 pub fn url(text: &str) -> Result<Url, String> {
-    let expected = || "expected a server's address, such as \"https://pd.example.com\"".to_owned();
+    let expected = || "expected a server URL, such as \"https://pd.example.com\"".to_owned();
     let url = address::url(text).map_err(|refused| format!("{}: {}", refused.why, expected()))?;
     let url = Url::parse(&url).map_err(|_| expected())?;
     let plain = url.query().is_none() && url.fragment().is_none() && url.username().is_empty();

@@ -16,7 +16,7 @@ pub enum Error {
         reason: String,
     },
     /// The server's certificate was rejected, so nothing was sent.
-    #[error("cannot trust {url}: {reason}")]
+    #[error("cannot verify the TLS certificate of {url}: {reason}")]
     Untrusted {
         /// The endpoint that was tried last.
         url: String,
@@ -24,7 +24,7 @@ pub enum Error {
         remedy: String,
     },
     /// A temporary failure: 408, 425, 429 or 5xx.
-    #[error("the server at {url} answered {status}: {message}")]
+    #[error("the server at {url} returned {status}: {message}")]
     Unavailable {
         url: String,
         status: u16,
@@ -33,29 +33,38 @@ pub enum Error {
         retry_after: Option<Duration>,
     },
     /// 401, 402 or 403.
-    #[error("the server did not accept the token: {message}")]
-    Auth { message: String },
+    #[error("{}{message}", if *is_denied { "" } else { "the server rejected the token: " })]
+    Auth {
+        message: String,
+        /// The token is valid, but lacks the permission.
+        is_denied: bool,
+    },
     /// 404.
     #[error("{message}")]
     NotFound {
         message: String,
         /// The requested path, without the query.
         path: String,
+        /// The server has no such endpoint, as opposed to no such object.
+        is_unknown_path: bool,
     },
     /// Several resources match a name.
-    #[error("`{name}` may be any of {}{}", candidates.len(), listed(candidates))]
+    #[error("`{name}` is ambiguous ({} matches){}", candidates.len(), listed(candidates))]
     Ambiguous {
         name: String,
         /// The id and the title of each.
         candidates: Vec<String>,
     },
     /// PagerDuty was asked for something that only `pd` has.
-    #[error("this server has no {path}: it is an addition of `pd`")]
+    #[error("{path} is a pd extension that this server does not support")]
     PdOnly { path: String },
-    /// Any other status that is not a success.
-    #[error("the server refused with {status}: {message}")]
+    /// Any other status that is not a success. Only the reasons are displayed, without the generic title that the API
+    /// puts before them, such as "Invalid Input Provided".
+    #[error("{}", if errors.is_empty() { message.clone() } else { errors.join("; ") })]
     Refused {
         status: u16,
+        /// PagerDuty's error code.
+        code: Option<u64>,
         message: String,
         /// The single mistakes; may be empty.
         errors: Vec<String>,
@@ -64,7 +73,7 @@ pub enum Error {
     #[error("unexpected response from {url}: {reason}")]
     InvalidResponse { url: String, reason: String },
     /// The HTTP client cannot be created.
-    #[error("cannot set up HTTP: {0}")]
+    #[error("cannot create the HTTP client: {0}")]
     Setup(String),
 }
 
@@ -89,14 +98,20 @@ impl Error {
         retry_after: Option<Duration>,
         body: &[u8],
     ) -> Self {
-        let (message, errors) = parse(status, body);
+        let parsed: Value = serde_json::from_slice(body).unwrap_or_default();
+        let error = parsed.get("error").unwrap_or(&parsed);
+        let (message, errors) = describe(error, status, body);
         match status {
-            401..=403 => Self::Auth { message },
-            404 => Self::NotFound { message, path: path.split('?').next().unwrap_or_default().to_owned() },
+            401..=403 => Self::Auth { message, is_denied: status == 403 },
+            404 => Self::NotFound {
+                message,
+                path: path.split('?').next().unwrap_or_default().to_owned(),
+                is_unknown_path: error["unknown_path"] == true,
+            },
             408 | 425 | 429 | 500.. => {
                 Self::Unavailable { url: url.to_owned(), status, message, retry_after }
             }
-            _ => Self::Refused { status, message, errors },
+            _ => Self::Refused { status, code: error["code"].as_u64(), message, errors },
         }
     }
 }
@@ -109,13 +124,13 @@ fn listed(candidates: &[String]) -> String {
 }
 
 /// The text of an error (of the REST API, of the Events API, or the first line of the body), and the single mistakes.
-fn parse(status: u16, body: &[u8]) -> (String, Vec<String>) {
-    let parsed: Value = serde_json::from_slice(body).unwrap_or_default();
-    let error = parsed.get("error").unwrap_or(&parsed);
+fn describe(error: &Value, status: u16, body: &[u8]) -> (String, Vec<String>) {
     let errors = error["errors"].as_array().into_iter().flatten();
     let errors: Vec<String> = errors.filter_map(Value::as_str).map(str::to_owned).collect();
     let message = match error.as_str().or(error["message"].as_str()) {
         Some(message) if errors.is_empty() => message.to_owned(),
+        // These only repeat the status.
+        Some("Not Found" | "Access Denied") => errors.join("; "),
         Some(message) => format!("{message}: {}", errors.join("; ")),
         None => first_line(status, body),
     };
@@ -144,26 +159,18 @@ mod tests {
             (
                 401,
                 r#"{"error":{"message":"Authentication failed","code":2006}}"#,
-                "the server did not accept the token: Authentication failed",
+                "the server rejected the token: Authentication failed",
             ),
-            (
-                400,
-                r#"{"error":{"message":"Invalid Input Provided","code":2001,"errors":["a","b"]}}"#,
-                "the server refused with 400: Invalid Input Provided: a; b",
-            ),
+            (400, r#"{"error":{"message":"Invalid Input Provided","code":2001,"errors":["a","b"]}}"#, "a; b"),
             (
                 400,
                 r#"{"status":"invalid event","message":"Event object is invalid","errors":["no key"]}"#,
-                "the server refused with 400: Event object is invalid: no key",
+                "no key",
             ),
-            (
-                400,
-                r#"{"error":"an account-level access token"}"#,
-                "the server refused with 400: an account-level access token",
-            ),
+            (400, r#"{"error":"an account-level access token"}"#, "an account-level access token"),
             (404, "", "Not Found"),
-            (502, "<html>", "the server at u answered 502: Bad Gateway"),
-            (503, "disk full\nmore", "the server at u answered 503: disk full"),
+            (502, "<html>", "the server at u returned 502: Bad Gateway"),
+            (503, "disk full\nmore", "the server at u returned 503: disk full"),
         ] {
             assert_eq!(
                 Error::from_response(("u", "/p"), status, None, body.as_bytes()).to_string(),

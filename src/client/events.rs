@@ -1,9 +1,9 @@
 //! Sends events of PagerDuty's Events API v2.
 
-use http::Method;
 use pd_base::kind::EVENTS_V2;
 use pd_wire::rest::reference::Linked;
 use pd_wire::rest::service::Service;
+use pd_wire::{endpoints, param};
 use serde_json::Value;
 
 use super::error::Error;
@@ -25,9 +25,10 @@ pub async fn routing_key(client: &Client, name: &str) -> Result<String, Error> {
 
 /// The id and the routing key of a service.
 async fn find_service(client: &Client, name: &str) -> Result<(String, String), Error> {
-    let request = Request::get("/services").with("include[]", "integrations");
+    let request = endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations");
     let services = client.all::<Service>(&request).await?;
-    let not_found = |message| Error::NotFound { message, path: "/services".to_owned() };
+    let not_found =
+        |message| Error::NotFound { message, path: "/services".to_owned(), is_unknown_path: false };
     let service = match names::find(&services, name.strip_prefix("service/").unwrap_or(name)) {
         NameMatch::Exact(service) | NameMatch::Partial(service) => service,
         NameMatch::Ambiguous(several) => {
@@ -35,13 +36,17 @@ async fn find_service(client: &Client, name: &str) -> Result<(String, String), E
             let candidates = several.iter().map(candidate).collect();
             return Err(Error::Ambiguous { name: name.to_owned(), candidates });
         }
-        NameMatch::NoMatch => return Err(not_found(format!("no service is called `{name}`"))),
+        NameMatch::NoMatch => {
+            let meant = names::suggest(name, services.iter().map(|service| service.name.as_str()));
+            let meant = meant.map(|meant| format!("; did you mean `{meant}`?")).unwrap_or_default();
+            return Err(not_found(format!("service `{name}` not found{meant}")));
+        }
     };
     let integrations = service.integrations.iter().filter_map(Linked::object);
     let keyed = integrations.filter(|integration| !integration.integration_key.is_empty());
     let integration =
         keyed.min_by_key(|integration| integration.head.kind != EVENTS_V2).ok_or_else(|| {
-            not_found(format!("the service `{}` has no integration that takes events", service.name))
+            not_found(format!("service `{}` has no integration that accepts events", service.name))
         })?;
     Ok((service.head.id.clone(), integration.integration_key.clone()))
 }
@@ -58,25 +63,25 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
         return ping(client, key, event).await;
     }
     let mut event = event.clone();
-    let mut path = "/v2/enqueue".to_owned();
+    let mut service_without_key = None;
     if let Some(service) = event.as_object_mut().and_then(|event| event.remove(SERVICE_FIELD)) {
         let (service, key) = find_service(client, service.as_str().unwrap_or_default()).await?;
         if key.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
             event["routing_key"] = key.into();
         } else {
             // The key is masked, so address the service by id.
-            path = format!("/services/{service}/events");
+            service_without_key = Some(service);
         }
     }
-    let with_token = path != "/v2/enqueue";
-    let mut request = Request::command(Method::POST, path, event);
-    request.repeatable = true;
-    request.event_id = Some(id.to_owned());
-    request.with_token = with_token;
+    let call = match service_without_key {
+        Some(service) => endpoints::SEND_SERVICE_EVENT.forward_to(&service, event),
+        None => endpoints::SEND_EVENT.forward(event),
+    };
+    let request = Request { repeatable: true, event_id: Some(id.to_owned()), ..Request::from(&call) };
     let answer = client.send(&request).await?;
     if answer.status != 202 {
         // Only 202 means that the event is stored; any other status may come from a proxy.
-        let reason = format!("it has the status {} rather than 202", answer.status);
+        let reason = format!("expected status 202, got {}", answer.status);
         return Err(Error::InvalidResponse { url: answer.url, reason });
     }
     answer.json()
@@ -84,14 +89,10 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
 
 /// Sends a heartbeat's ping, which is spooled with the fields `heartbeat`, `path`, `at` and `detail`.
 async fn ping(client: &Client, key: &str, event: &Value) -> Result<Value, Error> {
-    let path = format!("/heartbeat/{key}/{}", event["path"].as_str().unwrap_or("success"));
-    let mut request = Request::command(Method::POST, path, event["detail"].clone());
+    let signal = event["path"].as_str().unwrap_or("success");
+    let mut call = endpoints::PING_HEARTBEAT.send_to((key, signal), Some(event["detail"].clone()));
     if let Some(at) = event["at"].as_str() {
-        request = request.with("at", at);
+        call = call.with(param::AT, at);
     }
-    // The server counts a repeated ping once.
-    request.repeatable = true;
-    request.with_token = false;
-    let answer = client.send(&request).await?;
-    answer.json()
+    client.call(&call).await?.json()
 }

@@ -10,12 +10,12 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, FROM, USER_AGENT};
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
+use pd_wire::endpoint::Call;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use url::Url;
 
 use super::error::Error;
-use super::pd_only;
 use super::response::{BodyError, connection_error, read_body, retry_after, root_cause};
 use super::saved::SavedResponses;
 use super::target::{ServerKind, Target};
@@ -34,6 +34,7 @@ pub struct Timeouts {
     pub total: Duration,
 }
 
+/// An untyped request. Requests to `pd` are made from a [`Call`]; only other APIs and `pd api` build one from a path.
 #[derive(Clone, Debug)]
 pub struct Request {
     pub method: Method,
@@ -51,6 +52,8 @@ pub struct Request {
     pub event_id: Option<String>,
     /// Whether to send the token; events need none.
     pub with_token: bool,
+    /// Whether only `pd` has the endpoint.
+    pub is_extension: bool,
     /// Query parameters that only `pd` understands; they are not sent to PagerDuty.
     pub pd_query: Vec<(String, String)>,
 }
@@ -67,6 +70,7 @@ impl Request {
             key: None,
             event_id: None,
             with_token: true,
+            is_extension: false,
             pd_query: Vec::new(),
         }
     }
@@ -96,6 +100,30 @@ impl Request {
     }
 }
 
+impl<R> From<&Call<R>> for Request {
+    fn from(call: &Call<R>) -> Self {
+        let method: Method = call.route.method.parse().expect("endpoints declare standard methods");
+        let query = |is_extension: bool| {
+            let wanted = call.query.iter().filter(|(param, _)| param.is_extension == is_extension);
+            wanted.map(|(param, value)| (param.name.to_owned(), value.clone())).collect()
+        };
+        let is_read = method == Method::GET;
+        Self {
+            method,
+            path: call.path.clone(),
+            query: query(false),
+            // Some proxies reject a POST without a body.
+            body: call.body.clone().or_else(|| (!is_read).then(|| Value::Object(Map::new()))),
+            repeatable: call.route.is_repeatable || call.key.is_some(),
+            key: call.key.clone(),
+            event_id: None,
+            with_token: !call.route.is_public,
+            is_extension: call.route.is_extension,
+            pd_query: query(true),
+        }
+    }
+}
+
 /// A successful response.
 #[derive(Clone, Debug)]
 pub struct Response {
@@ -120,7 +148,7 @@ impl Response {
     /// # Errors
     /// [`Error::InvalidResponse`] if it is missing.
     pub fn field(&self, name: &str) -> Result<Value, Error> {
-        let missing = || self.invalid(format!("it has no `{name}`"));
+        let missing = || self.invalid(format!("missing field `{name}`"));
         self.json::<Value>()?.get_mut(name).map(Value::take).ok_or_else(missing)
     }
 
@@ -138,8 +166,16 @@ pub struct Client {
     clock: SharedClock,
     ids: SharedIds,
     saved: Option<Arc<SavedResponses>>,
-    /// Set when a response is marked as stale.
-    saw_stale: Arc<AtomicBool>,
+    warnings: Arc<ResponseWarnings>,
+}
+
+/// What the headers of any response have reported.
+#[derive(Debug, Default)]
+pub struct ResponseWarnings {
+    /// The server could not check its database for newer data.
+    pub saw_stale: AtomicBool,
+    /// An event went to the server's outage buffer.
+    pub saw_buffered: AtomicBool,
 }
 
 impl Client {
@@ -166,16 +202,15 @@ impl Client {
             builder = builder.tls_backend_preconfigured(bare);
         }
         let http = builder.build().map_err(|error| Error::Setup(root_cause(&error)))?;
-        Ok(Self { http, target, patience, clock, ids, saved: None, saw_stale: Arc::default() })
+        Ok(Self { http, target, patience, clock, ids, saved: None, warnings: Arc::default() })
     }
 
     pub fn target(&self) -> &Target {
         &self.target
     }
 
-    /// Sets `saw_stale` when a server marks a response as stale.
-    pub fn reporting_stale_to(self, saw_stale: Arc<AtomicBool>) -> Self {
-        Self { saw_stale, ..self }
+    pub fn reporting_to(self, warnings: Arc<ResponseWarnings>) -> Self {
+        Self { warnings, ..self }
     }
 
     pub fn with_timeouts(&self, patience: Timeouts) -> Self {
@@ -209,7 +244,7 @@ impl Client {
     /// # Errors
     /// That of the last attempt.
     pub async fn send(&self, request: &Request) -> Result<Response, Error> {
-        if self.target.is_pagerduty() && pd_only::is_pd_only(&request.path) {
+        if self.target.is_pagerduty() && request.is_extension {
             let path = request.path.split('?').next().unwrap_or_default().to_owned();
             return Err(Error::PdOnly { path });
         }
@@ -285,7 +320,7 @@ impl Client {
             call = call.header("Last-Event-ID", id);
         }
         let url = base.as_str().trim_end_matches('/').to_owned();
-        let late = || Error::Unreachable { url: url.clone(), reason: "no answer in time".to_owned() };
+        let late = || Error::Unreachable { url: url.clone(), reason: "timed out".to_owned() };
         // The response has no end, so the timeout applies only to its beginning.
         let begun = within(&*self.clock, self.patience.attempt, call.send()).await.ok_or_else(late)?;
         let response = begun.map_err(|error| connection_error(base, &error))?;
@@ -294,7 +329,7 @@ impl Client {
             if kind.is_some_and(|kind| kind.starts_with("text/event-stream")) {
                 return Ok(Connection { response, url });
             }
-            let reason = "it is no stream of events".to_owned();
+            let reason = "expected an event stream".to_owned();
             return Err(Error::InvalidResponse { url, reason });
         }
         let (status, retry_after) = (response.status().as_u16(), retry_after(&response));
@@ -371,7 +406,10 @@ impl Client {
         };
         let response = call.send().await.map_err(|error| unreachable(&error))?;
         if response.headers().contains_key(pd_wire::status::STALE_HEADER) {
-            self.saw_stale.store(true, Ordering::Relaxed);
+            self.warnings.saw_stale.store(true, Ordering::Relaxed);
+        }
+        if response.headers().contains_key(pd_wire::status::BUFFERED_HEADER) {
+            self.warnings.saw_buffered.store(true, Ordering::Relaxed);
         }
         let status = response.status();
         let retry_after = retry_after(&response);
@@ -381,7 +419,7 @@ impl Client {
                 retry: false,
                 error: Error::InvalidResponse {
                     url: shown.clone(),
-                    reason: "it is larger than 64 MiB".to_owned(),
+                    reason: "the body exceeds 64 MiB".to_owned(),
                 },
             },
         })?;
@@ -428,9 +466,9 @@ impl Connection {
         let ended = |reason| Error::Unreachable { url: self.url.clone(), reason };
         match self.response.chunk().await {
             Ok(Some(bytes)) => Ok(bytes),
-            Ok(None) => Err(ended("the server ended the connection".to_owned())),
+            Ok(None) => Err(ended("the server closed the connection".to_owned())),
             // The error's text is about HTTP framing and helps nobody.
-            Err(_) => Err(ended("the connection broke off".to_owned())),
+            Err(_) => Err(ended("the connection was lost".to_owned())),
         }
     }
 

@@ -1,12 +1,15 @@
 //! Incidents: found by number, id or dedup key, and changed.
 
-use http::Method;
-use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
-use pd_wire::rest::note::Note;
-use serde_json::json;
+use pd_base::time::Timestamp;
+use pd_wire::endpoint::Call;
+use pd_wire::rest::envelope::{Many, One, Paged};
+use pd_wire::rest::incident::{BulkSnooze, Incident, IncidentStatus, IncidentUpdate, Snooze};
+use pd_wire::rest::note::{Note, NoteCreate};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::{endpoints, param};
 
 use super::error::Error;
-use super::http::{Client, Request};
+use super::http::Client;
 use super::typed::Typed;
 
 /// Maximum number of incidents that one request may change.
@@ -72,7 +75,7 @@ impl Client {
     /// # Errors
     /// As the server answered.
     pub async fn incident(&self, id: &str) -> Result<Typed<Incident>, Error> {
-        self.one(&Request::get(format!("/incidents/{id}"))).await
+        self.one(&endpoints::GET_INCIDENT.call_at(id)).await
     }
 
     /// Changes incidents, and returns their new states in the same order.
@@ -82,8 +85,8 @@ impl Client {
     pub async fn change_incidents(&self, changes: &[IncidentUpdate]) -> Result<Vec<Typed<Incident>>, Error> {
         let mut changed = Vec::new();
         for incidents in changes.chunks(BULK_MAX) {
-            let request = Request::command(Method::PUT, "/incidents", json!({ "incidents": incidents }));
-            changed.extend(self.many(&request.with_key(self.fresh_key())).await?);
+            let call = endpoints::UPDATE_INCIDENTS.send(Many(incidents.to_vec()));
+            changed.extend(self.page(&call.with_key(self.fresh_key())).await?);
         }
         Ok(changed)
     }
@@ -96,23 +99,27 @@ impl Client {
         &self,
         ids: &[&str],
         seconds: u64,
+        until: Option<Timestamp>,
         if_open: bool,
     ) -> Result<Vec<Typed<Incident>>, Error> {
         let mut changed = Vec::new();
         if self.target().is_pagerduty() {
             // PagerDuty snoozes one at a time.
             for id in ids {
-                let path = format!("/incidents/{id}/snooze");
-                changed.push(self.submit(Method::POST, &path, json!({ "duration": seconds })).await?);
+                changed.push(
+                    self.submit(endpoints::SNOOZE_INCIDENT.send_to(*id, Snooze { duration: seconds }))
+                        .await?,
+                );
             }
             return Ok(changed);
         }
         for ids in ids.chunks(BULK_MAX) {
-            let incidents: Vec<_> =
-                ids.iter().map(|id| json!({"id": id, "type": "incident_reference"})).collect();
-            let body = json!({"duration": seconds, "incidents": incidents, "if_open": if_open});
-            let request = Request::command(Method::POST, "/incidents/snooze", body);
-            changed.extend(self.many(&request.with_key(self.fresh_key())).await?);
+            let incidents = ids.iter().map(|id| ReferenceInput::incident(*id)).collect();
+            let snooze =
+                BulkSnooze { duration: seconds, until: until.map(Timestamp::to_iso), incidents, if_open };
+            changed.extend(
+                self.page(&endpoints::SNOOZE_INCIDENTS.send(snooze).with_key(self.fresh_key())).await?,
+            );
         }
         Ok(changed)
     }
@@ -120,9 +127,16 @@ impl Client {
     /// # Errors
     /// As the server answered.
     pub async fn add_note(&self, id: &str, content: &str) -> Result<Typed<Note>, Error> {
-        let body = json!({"note": {"content": content}});
-        self.submit(Method::POST, &format!("/incidents/{id}/notes"), body).await
+        self.submit(endpoints::CREATE_NOTE.send_to(id, One(NoteCreate { content: content.to_owned() }))).await
     }
+}
+
+/// Lists incidents of any age, starting with the newest.
+pub fn newest_first() -> Call<Paged<Incident>> {
+    endpoints::LIST_INCIDENTS
+        .call()
+        .with(param::DATE_RANGE, "all")
+        .with(param::SORT_INCIDENTS, "incident_number:desc")
 }
 
 /// Whether an id may begin so: `Q` and at least three more.
@@ -132,17 +146,13 @@ fn is_id_prefix(name: &str) -> bool {
 }
 
 async fn by_number(client: &Client, number: &str) -> Result<Option<Typed<Incident>>, Error> {
-    let latest = Request::get("/incidents").with("date_range", "all").with("sort_by", "incident_number:desc");
-    let found = client.list::<Incident>(&latest, LATEST_MAX).await?.items;
+    let found = client.list(&newest_first(), LATEST_MAX).await?.items;
     Ok(found.into_iter().rfind(|incident| incident.incident_number.to_string() == number))
 }
 
 async fn by_id_prefix(client: &Client, name: &str) -> Result<Option<Typed<Incident>>, Error> {
-    let latest = Request::get("/incidents")
-        .with("date_range", "all")
-        .with("sort_by", "incident_number:desc")
-        .with_pd_only("held", "all");
-    let open = latest.clone().with("statuses[]", "triggered").with("statuses[]", "acknowledged");
+    let latest = newest_first().with(param::HELD, "all");
+    let open = latest.clone().with(param::STATUSES, "triggered").with(param::STATUSES, "acknowledged");
     let mut fitting: Vec<Typed<Incident>> = Vec::new();
     for request in [open, latest] {
         for incident in client.list::<Incident>(&request, LATEST_MAX).await?.items {
@@ -164,15 +174,11 @@ async fn by_id_prefix(client: &Client, name: &str) -> Result<Option<Typed<Incide
 }
 
 async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
-    let request = Request::get("/incidents")
-        .with("incident_key", key)
-        .with_pd_only("held", "all")
-        .with("date_range", "all")
-        .with("sort_by", "incident_number:desc");
+    let request = newest_first().with(param::INCIDENT_KEY, key).with(param::HELD, "all");
     let found = client.list::<Incident>(&request, 100).await?.items;
     let open = found.iter().position(|incident| incident.status != IncidentStatus::Resolved);
-    let message = format!("no incident is called `{key}`");
-    let not_found = Error::NotFound { message, path: "/incidents".to_owned() };
+    let message = format!("incident {key} not found");
+    let not_found = Error::NotFound { message, path: request.path, is_unknown_path: false };
     found.into_iter().nth(open.unwrap_or(0)).ok_or(not_found)
 }
 

@@ -19,7 +19,6 @@ pub mod events;
 mod http;
 pub mod incidents;
 pub mod names;
-mod pd_only;
 mod private_file;
 mod response;
 pub mod saved;
@@ -31,6 +30,6 @@ pub mod token;
 mod typed;
 
 pub use error::Error;
-pub use http::{Client, Request, Response, Timeouts};
+pub use http::{Client, Request, Response, ResponseWarnings, Timeouts};
 pub use target::{Secret, ServerKind, Target};
 pub use typed::{Listed, Typed};

@@ -3,6 +3,7 @@
 use std::borrow::{Borrow, Cow};
 
 use pd_base::address::email;
+use pd_base::config::nearest;
 use pd_wire::rest::reference::AnyObject;
 use pd_wire::tolerant;
 use serde_json::Value;
@@ -19,7 +20,7 @@ pub enum NameMatch<'v, T> {
 }
 
 /// Finds what `name` means. The first rule that fits anything decides: an id, name, label or e-mail address as it is
-/// written; the same in any letter case; the beginning of one of them; a part of a name.
+/// written; the same in any letter case; a user's first name or mailbox; the beginning of one of them; a part of a name.
 pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T> {
     let typed = collapse_spaces(&email_address(name));
     let folded = typed.to_lowercase();
@@ -28,13 +29,19 @@ pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T
     }
     let exact = |it: &AnyObject| identifiers(it).any(|name| collapse_spaces(name) == typed);
     let whole = |it: &AnyObject| identifiers(it).any(|name| collapse_spaces(name).to_lowercase() == folded);
+    // So that `dan` means Dan Smith even if there is a Dana.
+    let first_name = |object: &AnyObject| {
+        let Some(email) = &object.email else { return false };
+        let first_name = object.display_name().and_then(|name| name.split_whitespace().next());
+        first_name.into_iter().chain(email.split('@').next()).any(|name| name.to_lowercase() == folded)
+    };
     let begins = |it: &AnyObject| {
         identifiers(it).any(|name| collapse_spaces(name).to_lowercase().starts_with(&folded))
     };
     let part = |it: &AnyObject| {
         it.display_name().is_some_and(|name| collapse_spaces(name).to_lowercase().contains(&folded))
     };
-    let fits: [&dyn Fn(&AnyObject) -> bool; 4] = [&exact, &whole, &begins, &part];
+    let fits: [&dyn Fn(&AnyObject) -> bool; 5] = [&exact, &whole, &first_name, &begins, &part];
     let objects: Vec<AnyObject> =
         found.iter().map(|item| tolerant::read(T::borrow(item)).unwrap_or_default()).collect();
     for (n, fits) in fits.into_iter().enumerate() {
@@ -66,6 +73,16 @@ pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T
         }
     }
     NameMatch::NoMatch
+}
+
+/// The name that was probably meant by one that matches nothing. People often type just one word of a name.
+pub fn suggest<'n>(typed: &str, names: impl IntoIterator<Item = &'n str>) -> Option<&'n str> {
+    let names: Vec<&str> = names.into_iter().collect();
+    let has_near_word = |name: &&str| {
+        let words = name.split(|letter: char| !letter.is_alphanumeric()).filter(|word| word.len() > 2);
+        nearest(typed, words).is_some()
+    };
+    nearest(typed, names.iter().copied()).or_else(|| names.iter().copied().find(has_near_word))
 }
 
 /// The first `max` texts, and `and 3 more` if there are others; `more` may say of what.

@@ -45,7 +45,11 @@ pub(super) async fn read_body(mut response: reqwest::Response) -> Result<Vec<u8>
 pub(super) fn connection_error(base: &Url, error: &reqwest::Error) -> Error {
     let url = base.as_str().trim_end_matches('/').to_owned();
     if error.is_timeout() {
-        return Error::Unreachable { url, reason: "no answer in time".to_owned() };
+        return Error::Unreachable { url, reason: "timed out".to_owned() };
+    }
+    if certificate::is_not_tls(error) {
+        let remedy = format!("if the server uses plain HTTP, use {}", url.replacen("https://", "http://", 1));
+        return Error::Untrusted { url, reason: "the server does not use TLS".to_owned(), remedy };
     }
     match certificate::diagnose(error, base.host_str().unwrap_or_default()) {
         Some(certificate::CertificateProblem { reason, remedy: cure }) => {

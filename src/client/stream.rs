@@ -65,7 +65,7 @@ impl Stream {
             let silent_for = self.clock.monotonic().saturating_sub(self.received_at);
             let left = SILENCE_TIMEOUT.saturating_sub(silent_for);
             let Some(bytes) = within(&*self.clock, left, self.connection.chunk()).await else {
-                let reason = format!("nothing came for {} seconds", SILENCE_TIMEOUT.as_secs());
+                let reason = format!("no data received for {} seconds", SILENCE_TIMEOUT.as_secs());
                 return Err(Error::Unreachable { url: self.url(), reason });
             };
             let bytes = bytes?;
@@ -84,7 +84,7 @@ impl Stream {
 }
 
 fn parse_event(RawEvent { name, data, id }: RawEvent) -> Result<Event, String> {
-    let change = Change::parse(&name, &data).map_err(|error| format!("in an event `{name}`: {error}"))?;
+    let change = Change::parse(&name, &data).map_err(|error| format!("invalid `{name}` event: {error}"))?;
     Ok(Event { id, change })
 }
 
@@ -98,6 +98,6 @@ mod tests {
         let event =
             |name: &str| parse_event(RawEvent { name: name.to_owned(), data: "{".to_owned(), id: id() });
         assert_eq!(event("synced"), Ok(Event { id: id(), change: Change::Synced }));
-        assert!(event("incident").is_err_and(|reason| reason.starts_with("in an event `incident`: ")));
+        assert!(event("incident").is_err_and(|reason| reason.starts_with("invalid `incident` event: ")));
     }
 }

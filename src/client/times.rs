@@ -5,28 +5,20 @@ use pd_base::time::Timestamp;
 /// How long `2026-01-05T07:00:00Z` is.
 const TIME_LENGTH: usize = 20;
 
-/// Replaces each time in a server's sentence by what `show` returns.
+/// Replaces each ISO 8601 time in a sentence by what `show` returns.
 pub fn format_times(sentence: &str, show: impl Fn(Timestamp) -> String) -> String {
-    // The window's name follows, which a user wrote.
-    let own = sentence.find(", because of the maintenance window").unwrap_or(sentence.len());
-    let (mut told, mut rest) = (String::with_capacity(sentence.len()), &sentence[..own]);
+    let (mut shown, mut rest) = (String::with_capacity(sentence.len()), sentence);
     while let Some((before, at, after)) = next_time(rest) {
-        told += before;
-        told += &show(at);
+        shown += before;
+        shown += &show(at);
         rest = after;
     }
-    told + rest + &sentence[own..]
+    shown + rest
 }
 
-/// As [`format_times`], for a timeline's texts. What users wrote stays as it is.
-pub fn format_timeline(summary: &str, show: impl Fn(Timestamp) -> String) -> String {
-    let mut words = summary.split(' ');
-    let is_dated = match (words.next(), words.next()) {
-        (Some("Triggered"), Some(count)) => count.bytes().all(|byte| byte.is_ascii_digit()),
-        (Some("Snoozed"), Some("by")) | (Some("Nobody"), Some("is")) => true,
-        _ => false,
-    };
-    if is_dated { format_times(summary, show) } else { summary.to_owned() }
+/// Replaces only the times that the server lists in `mentioned_times`, because timelines also quote what users wrote.
+pub fn format_mentioned(sentence: &str, mentioned: &[String], show: impl Fn(Timestamp) -> String) -> String {
+    format_times(sentence, |at| if mentioned.contains(&at.to_iso()) { show(at) } else { at.to_iso() })
 }
 
 /// The first time in a text, with what is before and after it.
@@ -50,23 +42,12 @@ mod tests {
     #[test]
     fn the_servers_times_are_shown_and_nobody_elses() {
         let show = |at: Timestamp| format!("<{}>", at.as_millis() / 1000);
-        for (summary, expected) in [
-            ("Snoozed by Zoë until 2026-01-05T07:00:00Z", "Snoozed by Zoë until <1767596400>"),
-            (
-                "Triggered 3 more times between 2026-01-05T07:00:00Z and 2026-01-05T07:00:01Z",
-                "Triggered 3 more times between <1767596400> and <1767596401>",
-            ),
-            (
-                "Nobody is paged until 2026-01-05T07:00:00Z, because of the maintenance window 2026-01-05T07:00:00Z",
-                "Nobody is paged until <1767596400>, because of the maintenance window 2026-01-05T07:00:00Z",
-            ),
-            ("Note by ann: until 2026-01-05T07:00:00Z", "Note by ann: until 2026-01-05T07:00:00Z"),
-            ("Triggered by x: at 2026-01-05T07:00:00Z", "Triggered by x: at 2026-01-05T07:00:00Z"),
-            ("Triggered once more", "Triggered once more"),
-            ("", ""),
-        ] {
-            assert_eq!(format_timeline(summary, show), expected);
-        }
+        let sentence = "until 2026-01-05T07:00:00Z, because of the window 2026-01-06T07:00:00Z";
+        assert_eq!(
+            format_mentioned(sentence, &["2026-01-05T07:00:00Z".to_owned()], show),
+            "until <1767596400>, because of the window 2026-01-06T07:00:00Z"
+        );
+        assert_eq!(format_mentioned(sentence, &[], show), sentence);
         assert_eq!(format_times("due 2026-01-05T07:00:00Z: Z", show), "due <1767596400>: Z");
     }
 }

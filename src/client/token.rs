@@ -53,7 +53,7 @@ impl TokenSource {
         };
         let token = Secret::new(&text);
         if token.reveal().is_empty() {
-            return Err("it is empty".to_owned());
+            return Err("the token is empty".to_owned());
         }
         Ok(token)
     }
@@ -89,7 +89,7 @@ fn run_command(command: &str, waits: Prompting) -> Result<String, String> {
         .stdout(Stdio::piped())
         .stderr(if seen { Stdio::inherit() } else { Stdio::piped() })
         .spawn()
-        .map_err(|error| failed(format!("cannot be run: {error}"), ""))?;
+        .map_err(|error| failed(format!("could not be started: {error}"), ""))?;
     let printed = child.stdout.take().map(read_in_thread);
     let messages = child.stderr.take().map(read_in_thread);
     let status = wait_for_end(&mut child, limit);
@@ -97,14 +97,14 @@ fn run_command(command: &str, waits: Prompting) -> Result<String, String> {
         stream.and_then(|stream| stream.recv_timeout(OUTPUT_TIMEOUT).ok()).unwrap_or_default()
     };
     let Some(status) = status else {
-        return Err(failed(format!("did not end within {limit:?}"), ""));
+        return Err(failed(format!("timed out after {limit:?}"), ""));
     };
     let said = String::from_utf8_lossy(&text(messages)).into_owned();
-    let status = status.map_err(|error| failed(format!("cannot be waited for: {error}"), &said))?;
+    let status = status.map_err(|error| failed(format!("did not report an exit status: {error}"), &said))?;
     if !status.success() {
         return Err(failed(format!("failed: {status}"), &said));
     }
-    String::from_utf8(text(printed)).map_err(|_| failed("printed what is not text".to_owned(), &said))
+    String::from_utf8(text(printed)).map_err(|_| failed("printed invalid UTF-8".to_owned(), &said))
 }
 
 /// Waits for the command to end; `None`: it was killed after `limit`.
@@ -160,13 +160,13 @@ mod tests {
         let failed = run("echo 'the vault is locked' >&2; exit 3").unwrap_err();
         assert!(failed.contains("exit status: 3") && failed.contains("the vault is locked"), "{failed}");
         assert!(run("true").unwrap_err().contains("empty"));
-        assert!(run("printf '\\377'").unwrap_err().contains("not text"));
+        assert!(run("printf '\\377'").unwrap_err().contains("invalid UTF-8"));
     }
 
     #[test]
     fn a_command_that_hangs_is_not_waited_for() {
         let failed = run_within("sleep 60", Duration::from_millis(300)).unwrap_err();
-        assert!(failed.contains("did not end within 300ms"), "{failed}");
+        assert!(failed.contains("timed out after 300ms"), "{failed}");
     }
 
     #[test]

@@ -1,10 +1,11 @@
 //! Responses as the types of `wire`, each with the JSON that it was read from.
 
 use std::borrow::Borrow;
+use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use http::Method;
-use pd_wire::rest::envelope::Named;
+use pd_wire::endpoint::Call;
+use pd_wire::rest::envelope::{Many, Named, One, Paged};
 use pd_wire::tolerant;
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
@@ -71,6 +72,11 @@ impl<T> Borrow<Value> for Typed<T> {
     }
 }
 
+impl<T: Named> Named for Typed<T> {
+    const ONE: &'static str = T::ONE;
+    const MANY: &'static str = T::MANY;
+}
+
 impl<T> Serialize for Typed<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.json.serialize(serializer)
@@ -97,30 +103,49 @@ impl Response {
 
 /// All of these fail as [`Client::send`] does, and with [`Error::InvalidResponse`] if the response lacks the key.
 impl Client {
+    /// The whole response.
+    pub async fn call<R>(&self, call: &Call<R>) -> Result<Response, Error> {
+        self.send(&call.into()).await
+    }
+
+    /// Sends a command with a new idempotency key, so that it can be retried.
+    pub async fn execute<R>(&self, call: Call<R>) -> Result<Response, Error> {
+        self.call(&call.with_key(self.fresh_key())).await
+    }
+
+    /// As [`Self::execute`], and returns the object of the response.
+    pub async fn submit<T: Named + DeserializeOwned>(&self, call: Call<One<T>>) -> Result<Typed<T>, Error> {
+        self.one(&call.with_key(self.fresh_key())).await
+    }
+
     /// The object of a response.
-    pub async fn one<T: Named + DeserializeOwned>(&self, request: &Request) -> Result<Typed<T>, Error> {
-        self.one_at(request, T::ONE).await
+    pub async fn one<T: Named + DeserializeOwned>(&self, call: &Call<One<T>>) -> Result<Typed<T>, Error> {
+        self.one_at(&call.into(), T::ONE).await
     }
 
     pub async fn one_at<T: DeserializeOwned>(&self, request: &Request, key: &str) -> Result<Typed<T>, Error> {
         self.read(self.send(request).await?.field(key)?)
     }
 
-    /// Sends a command with a new idempotency key, and returns the object of the response.
-    pub async fn submit<T: Named + DeserializeOwned>(
+    /// A list without pages.
+    pub async fn many<T: Named + DeserializeOwned>(
         &self,
-        method: Method,
-        path: &str,
-        body: Value,
-    ) -> Result<Typed<T>, Error> {
-        self.one(&Request::command(method, path, body).with_key(self.fresh_key())).await
+        call: &Call<Many<T>>,
+    ) -> Result<Vec<Typed<T>>, Error> {
+        self.items(&self.call(call).await?)
     }
 
-    /// A list without pages.
-    pub async fn many<T: Named + DeserializeOwned>(&self, request: &Request) -> Result<Vec<Typed<T>>, Error> {
-        let response = self.send(request).await?;
+    /// The items of a single page, such as those that a bulk command changed.
+    pub async fn page<T: Named + DeserializeOwned>(
+        &self,
+        call: &Call<Paged<T>>,
+    ) -> Result<Vec<Typed<T>>, Error> {
+        self.items(&self.call(call).await?)
+    }
+
+    fn items<T: Named + DeserializeOwned>(&self, response: &Response) -> Result<Vec<Typed<T>>, Error> {
         let Value::Array(items) = response.field(T::MANY)? else {
-            return Err(response.invalid(format!("its `{}` are no list", T::MANY)));
+            return Err(response.invalid(format!("`{}` is not a list", T::MANY)));
         };
         self.read_each(items)
     }
@@ -128,10 +153,10 @@ impl Client {
     /// At most `limit` items of a list with pages.
     pub async fn list<T: Named + DeserializeOwned>(
         &self,
-        request: &Request,
+        call: &Call<Paged<T>>,
         limit: usize,
     ) -> Result<Listed<T>, Error> {
-        self.list_at(request, T::MANY, limit).await
+        self.list_at(&call.into(), T::MANY, limit).await
     }
 
     pub async fn list_at<T: DeserializeOwned>(
@@ -141,28 +166,41 @@ impl Client {
         limit: usize,
     ) -> Result<Listed<T>, Error> {
         let mut items = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut offset = 0;
+        let offset_max = limit.max(ALL_MAX);
         loop {
-            let wanted = (limit - items.len()).min(PAGE_SIZE);
-            let page =
-                request.clone().with("limit", wanted.to_string()).with("offset", items.len().to_string());
+            // After a repeated item, a short page might never get ahead of the new objects.
+            let missing = if offset > items.len() { PAGE_SIZE } else { limit - items.len() };
+            let wanted = missing.min(PAGE_SIZE).min(offset_max - offset);
+            let page = request.clone().with("limit", wanted.to_string()).with("offset", offset.to_string());
             let response = self.send(&page).await?;
             let mut body: Value = response.json()?;
-            let Some(Value::Array(page)) = body.get_mut(key).map(Value::take) else {
-                return Err(response.invalid(format!("it has no list called `{key}`")));
+            let Some(Value::Array(mut page)) = body.get_mut(key).map(Value::take) else {
+                return Err(response.invalid(format!("missing list `{key}`")));
             };
+            page.truncate(wanted);
             // An empty page would be requested again forever.
             let is_empty = page.is_empty();
-            items.extend(page.into_iter().take(wanted));
-            let more = body.get("more").and_then(Value::as_bool).unwrap_or(false);
-            if !more || is_empty || items.len() >= limit {
+            offset += page.len();
+            // An object that is created between two requests pushes the end of one page onto the next.
+            page.retain(|item| item["id"].as_str().is_none_or(|id| !seen.contains(id)));
+            seen.extend(page.iter().filter_map(|item| item["id"].as_str()).map(str::to_owned));
+            items.extend(page);
+            let more = items.len() > limit || body["more"] == true;
+            items.truncate(limit);
+            if !more || is_empty || items.len() >= limit || offset >= offset_max {
                 return Ok(Listed { items: self.read_each(items)?, more });
             }
         }
     }
 
     /// All items of a list with pages.
-    pub async fn all<T: Named + DeserializeOwned>(&self, request: &Request) -> Result<Vec<Typed<T>>, Error> {
-        self.all_at(request, T::MANY).await
+    pub async fn all<T: Named + DeserializeOwned>(
+        &self,
+        call: &Call<Paged<T>>,
+    ) -> Result<Vec<Typed<T>>, Error> {
+        self.all_at(&call.into(), T::MANY).await
     }
 
     pub async fn all_at<T: DeserializeOwned>(

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+pub use pd_base::access::Access;
 use pd_base::time::Timestamp;
 
 use super::incidents::state::State;
@@ -11,70 +12,46 @@ use super::user::{Role, User};
 /// A token that expires sooner cannot replace an administrator's last one: it could expire during a holiday.
 pub(crate) const ADMIN_TOKEN_LIFETIME_MIN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-/// Access level; each includes those before it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Access {
-    /// Read.
-    Observe,
-    /// Change one's own user.
-    ManageSelf,
-    /// Act on incidents, and create overrides.
-    Respond,
-    /// Change services, schedules, policies, rules and windows.
-    Configure,
-    /// Create and delete users and tokens, and read the audit record.
-    Administer,
-}
-
-impl Access {
-    pub fn of_role(role: Role) -> Self {
-        match role {
-            Role::Owner | Role::Admin => Self::Administer,
-            Role::User => Self::Configure,
-            Role::LimitedUser => Self::Respond,
+impl Role {
+    pub fn access(self) -> Access {
+        match self {
+            Role::Owner | Role::Admin => Access::Administer,
+            Role::User => Access::Configure,
+            Role::LimitedUser => Access::Respond,
             Role::Observer | Role::ReadOnlyUser | Role::ReadOnlyLimitedUser | Role::RestrictedAccess => {
-                Self::ManageSelf
+                Access::ManageSelf
             }
         }
     }
+}
 
-    /// Access of a token with its user's present role: see [`of_token`](Self::of_token).
-    pub fn current(state: &State, token: &Token) -> Self {
-        let user = token.user.and_then(|id| state.users.get(&id));
-        Self::of_token(token, user.map(|user| &**user))
+impl Token {
+    /// The token's access with its user's current role: see [`access_as`](Self::access_as).
+    pub fn access(&self, state: &State) -> Access {
+        let user = self.user.and_then(|id| state.users.get(&id));
+        self.access_as(user.map(|user| &**user))
     }
 
     /// The least of what the token's scope, its own role and its user's role allow. A token without a role (the first
     /// one, and those issued before tokens had roles) has its user's access; one without a user is limited by its
     /// scope.
-    pub fn of_token(token: &Token, user: Option<&User>) -> Self {
-        let by_scope = match token.scope {
-            Scope::Full => Self::Administer,
-            Scope::Read | Scope::Agent => Self::Observe,
+    pub fn access_as(&self, user: Option<&User>) -> Access {
+        let by_scope = match self.scope {
+            Scope::Full => Access::Administer,
+            Scope::Read | Scope::Agent => Access::Observe,
         };
-        let by_role = match token.role.map(Self::of_role) {
-            None => Self::Administer,
+        let by_role = match self.role.map(Role::access) {
+            None => Access::Administer,
             // Whoever finds a lost read-only token must not be able to redirect its user's pages.
-            Some(Self::ManageSelf) => Self::Observe,
+            Some(Access::ManageSelf) => Access::Observe,
             Some(access) => access,
         };
-        let by_user = match (token.user, user) {
-            (None, _) => Self::Administer,
-            (Some(_), Some(user)) => Self::of_role(user.role),
-            (Some(_), None) => Self::Observe,
+        let by_user = match (self.user, user) {
+            (None, _) => Access::Administer,
+            (Some(_), Some(user)) => user.role.access(),
+            (Some(_), None) => Access::Observe,
         };
         by_scope.min(by_role).min(by_user)
-    }
-
-    /// Completes "may only …".
-    pub fn phrase(self) -> &'static str {
-        match self {
-            Self::Observe => "read",
-            Self::ManageSelf => "read, and change its own user",
-            Self::Respond => "act on incidents and overrides",
-            Self::Configure => "change configuration other than users and tokens",
-            Self::Administer => "do everything",
-        }
     }
 }
 
@@ -92,7 +69,7 @@ pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator
     let administrators = state.tokens.values().filter(|token| token.session.is_none()).filter_map(|token| {
         let user = state.users.get(&token.user?)?;
         let until = token.expires_at.unwrap_or(Timestamp::MAX);
-        let works = until > now && Access::of_token(token, Some(user)) == Access::Administer;
+        let works = until > now && token.access_as(Some(user)) == Access::Administer;
         works.then_some(Administrator { user, until })
     });
     administrators.max_by_key(|it| it.until)
@@ -129,7 +106,7 @@ mod tests {
         ] {
             (token.user, token.role, token.scope) = (of_user.map(|_| user.id), of_token, scope);
             user.role = of_user.unwrap_or(user.role);
-            let found = Access::of_token(&token, of_user.map(|_| &user));
+            let found = token.access_as(of_user.map(|_| &user));
             assert_eq!(found, expected, "{of_user:?} {of_token:?} {scope:?}");
         }
     }

@@ -8,7 +8,8 @@ use imbl::{OrdMap, Vector};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::id::TokenId;
+use crate::id::{HeartbeatId, TokenId};
+use crate::outage::OutagePageReport;
 use crate::schedule::Span;
 
 /// Hours with accepted events that are kept: more than three years.
@@ -21,7 +22,7 @@ const CONTINUED_MAX: usize = 32;
 const HOUR_MILLIS: i64 = 3_600_000;
 
 /// What one process did since its last record.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Activity {
     pub at: Timestamp,
     /// Number of events.
@@ -30,13 +31,34 @@ pub struct Activity {
     pub lapses: Vec<Lapse>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub token_uses: Vec<(TokenId, Timestamp)>,
+    /// The latest success ping of each heartbeat that could not be stored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rejected_pings: Vec<(HeartbeatId, Timestamp)>,
+    /// Pages that were sent from the outage buffer. They go into the timelines of their incidents.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outage_pages: Vec<OutagePageReport>,
+}
+
+impl Activity {
+    pub fn needs_format_7(&self) -> bool {
+        !self.rejected_pings.is_empty()
+            || !self.outage_pages.is_empty()
+            || self.lapses.iter().any(|lapse| lapse.kind.needs_format_7())
+    }
+
+    /// Drops what a server of the previous release could not read.
+    pub fn restrict_to_format_6(&mut self) {
+        self.rejected_pings.clear();
+        self.outage_pages.clear();
+        self.lapses.retain(|lapse| !lapse.kind.needs_format_7());
+    }
 }
 
 /// A time in which senders were not served.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Lapse {
     pub span: Span,
-    /// Where it was noticed.
+    /// The server that noticed it; empty if the rules did.
     pub node: Arc<str>,
     pub kind: LapseKind,
 }
@@ -54,6 +76,37 @@ pub enum LapseKind {
         /// What the first of them was told.
         reason: Arc<str>,
     },
+    /// Servers were running, but none could store events.
+    Unavailable { reason: Arc<str> },
+    /// A server could not reach the database, and kept events in its outage buffer.
+    Buffered { events: u64, outage_pages: u64 },
+    /// No server processed timers, as when the machine was suspended.
+    Stalled,
+    /// Work waited until a server took it over from another.
+    Failover,
+    /// The store was restored or recovered. Whatever was accepted in this time may be gone.
+    DataLoss,
+}
+
+impl LapseKind {
+    /// Whether a request that was sent in this time may never have been stored, whoever sent it.
+    pub fn is_outage(&self) -> bool {
+        match self {
+            Self::Away(_) | Self::Unavailable { .. } | Self::Stalled | Self::DataLoss => true,
+            Self::Refused { .. } | Self::Buffered { .. } | Self::Failover => false,
+        }
+    }
+
+    fn needs_format_7(&self) -> bool {
+        match self {
+            Self::Away(_) | Self::Refused { .. } => false,
+            Self::Unavailable { .. }
+            | Self::Buffered { .. }
+            | Self::Stalled
+            | Self::Failover
+            | Self::DataLoss => true,
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -100,23 +153,27 @@ impl Ledger {
             self.accepted.remove(&oldest);
             covered.start = covered.start.max(oldest.plus(Duration::from_secs(3600)));
         }
-        activity.lapses.iter().for_each(|lapse| self.add_lapse(lapse));
-        while self.lapses.len() > LAPSES_MAX {
-            covered.start =
-                self.lapses.pop_front().map_or(covered.start, |it| it.span.end.max(covered.start));
+        self.covered = Some(covered);
+        for lapse in &activity.lapses {
+            self.add_lapse(lapse);
         }
         for (token, used_at) in &activity.token_uses {
             let known = self.token_uses.entry(*token).or_insert(*used_at);
             *known = (*known).max(*used_at);
         }
-        self.covered = Some(covered);
     }
 
-    fn add_lapse(&mut self, new: &Lapse) {
+    pub(crate) fn add_lapse(&mut self, new: &Lapse) {
         let mut latest = self.lapses.iter().enumerate().rev().take(CONTINUED_MAX);
         match latest.find_map(|(index, old)| Some((index, old.continued_by(new)?))) {
             Some((index, longer)) => _ = self.lapses.set(index, longer),
             None => self.lapses.push_back(new.clone()),
+        }
+        if self.lapses.len() > LAPSES_MAX
+            && let Some(oldest) = self.lapses.pop_front()
+            && let Some(covered) = &mut self.covered
+        {
+            covered.start = covered.start.max(oldest.span.end);
         }
     }
 }
@@ -146,7 +203,7 @@ impl Lapse {
 }
 
 /// The start of its hour.
-pub(crate) fn hour_of(at: Timestamp) -> Timestamp {
+pub fn hour_of(at: Timestamp) -> Timestamp {
     Timestamp::from_millis(at.as_millis() - at.as_millis().rem_euclid(HOUR_MILLIS))
 }
 

@@ -54,6 +54,9 @@ pub enum Channel {
     WebPush,
 }
 
+/// Ends the reason of a failed push whose subscription no longer exists. The rules then delete the contact method.
+pub const PUSH_SUBSCRIPTION_GONE: &str = "the browser has ended its subscription";
+
 /// What differs between channels.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ChannelSpec {
@@ -153,7 +156,7 @@ impl Channel {
         match self {
             Self::Email => ChannelSpec {
                 contact_type: "email_contact_method",
-                label: "E-mail",
+                label: "Email",
                 provider: Provider::Shared,
                 deduplicates: false,
                 bundles: true,

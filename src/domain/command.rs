@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::status_update::{LateUpdate, UpdateRecipients};
 use pd_base::fields::{is_default, present};
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -18,7 +19,9 @@ use super::activity::Activity;
 use super::answer::consent::ConsentChange;
 use super::answer::poll::PollChange;
 use super::answer::{Address, Answer, AnswerResult, Choice, Said};
+use super::conference_bridge::ConferenceBridge;
 use super::cover::Offer;
+use super::dependency::Dependency;
 use super::desired::Desired;
 use super::event::DedupKey;
 use super::forward::queue::Progress;
@@ -32,6 +35,7 @@ use super::incident::Agent;
 use super::incidents::state::StoredObject;
 use super::maintenance::WindowChange;
 use super::offboarding::Duty;
+use super::orchestration::Orchestration;
 use super::policy::{Strategy, Target};
 use super::rule::{Rule, RuleScope};
 use super::schedule::Span;
@@ -42,6 +46,7 @@ use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
 use super::sign_in::{CodeKind, NewSession, Proof, ProviderSignIn};
 use super::subscription::WeeklyReport;
 use super::support_hours::{ScheduledAction, SupportHours};
+use super::tag::TagChange;
 use super::team::TeamChange;
 use super::token::Scope;
 use super::user::{Channel, NotificationRule, Occasion, Preferences, Role, Urgency};
@@ -453,6 +458,8 @@ pub enum Operation {
         /// The fingerprint of that URL.
         address: Arc<str>,
         result: Result<Vec<Span>, Arc<str>>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        details: Option<Box<crate::schedule::ReadingDetails>>,
     },
     AskForCover(Box<Offer>),
     /// Take the shifts of a request, for the requester.
@@ -507,10 +514,31 @@ pub enum Operation {
         session: TokenId,
         method: Box<NewContactMethod>,
     },
+    /// Revoke everything that a lost device of this user may hold. API tokens are kept.
+    RevokeDevices {
+        user: UserId,
+    },
+    /// Remove the link between a user and their SSO account.
+    UnlinkIdentity {
+        user: UserId,
+    },
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {
         schedule: ScheduleId,
         new: NewOverride,
+    },
+    /// Add dependencies between services. Existing ones are no error.
+    AddDependencies(Vec<Dependency>),
+    /// Remove dependencies between services. Missing ones are no error.
+    RemoveDependencies(Vec<Dependency>),
+    ChangeTags(Box<TagChange>),
+    /// Open an incident to page someone. Unlike with `CreateIncident`, assignees who do not acknowledge are paged again,
+    /// then the policy takes over, and the requester is notified.
+    SendPage(Box<NewIncident>),
+    /// Send a status update that has been added to an archived incident.
+    SendLateUpdate {
+        update: Arc<LateUpdate>,
+        recipients: Arc<UpdateRecipients>,
     },
 }
 
@@ -524,7 +552,9 @@ impl Operation {
             Self::RequestResponders { message, .. } => vec![message],
             Self::AskForCover(offer) => vec![&mut offer.note],
             Self::LeaveHandoffNote { text, .. } => vec![text],
-            Self::CreateIncident(new) => std::iter::once(&mut new.title).chain(&mut new.details).collect(),
+            Self::CreateIncident(new) | Self::SendPage(new) => {
+                std::iter::once(&mut new.title).chain(&mut new.details).collect()
+            }
             Self::UpdateIncidents(changes) => {
                 changes.iter_mut().flat_map(|it| it.title.iter_mut().chain(&mut it.resolution)).collect()
             }
@@ -570,6 +600,8 @@ pub struct NewIncident {
     pub assignees: Vec<UserId>,
     /// `None`: the service's.
     pub policy: Option<PolicyId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conference_bridge: Option<Arc<ConferenceBridge>>,
 }
 
 /// A change of an incident. `None` leaves a field unchanged.
@@ -596,6 +628,12 @@ pub struct IncidentChange {
     /// Added as a note when the incident is resolved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolution: Option<Arc<str>>,
+    /// `Some(None)` removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub conference_bridge: Option<Option<Arc<ConferenceBridge>>>,
+    /// `Some(None)` removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub lead: Option<Option<UserId>>,
     /// Skip a resolved incident instead of rejecting all changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub if_open: bool,
@@ -614,6 +652,8 @@ impl IncidentChange {
             escalation_level: None,
             policy: None,
             resolution: None,
+            conference_bridge: None,
+            lead: None,
             if_open: false,
         }
     }
@@ -753,6 +793,11 @@ pub struct ServiceChange {
     /// `Some(None)` switches it off.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub auto_pause: Option<Option<Duration>>,
+    /// An empty one removes it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub orchestration: Option<Arc<Orchestration>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub orchestration_disabled: Option<bool>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -850,7 +895,7 @@ pub enum CommandOutput {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub enum Rejection {
-    #[error("no {what} with the id {id}")]
+    #[error("{what} {id} not found")]
     NotFound {
         /// `user`, `service`, …
         what: Arc<str>,
@@ -863,10 +908,10 @@ pub enum Rejection {
         /// At least one.
         errors: Vec<String>,
     },
-    #[error("incident #{number} is resolved already")]
+    #[error("incident #{number} is already resolved")]
     AlreadyResolved { number: IncidentNumber },
     /// The incident is merged into another one than requested.
-    #[error("incident #{number} is merged into incident #{into} already")]
+    #[error("incident #{number} has already been merged into incident #{into}")]
     AlreadyMerged { number: IncidentNumber, into: IncidentNumber },
     /// As `Invalid`, for a snooze.
     #[error("{}", errors.join("; "))]
@@ -889,9 +934,9 @@ pub enum Rejection {
         /// What uses it.
         errors: Vec<String>,
     },
-    #[error("this installation has been set up already")]
+    #[error("this installation is already set up")]
     AlreadyFounded,
     /// A defect made the decision fail; the command is in quarantine.
-    #[error("the command failed because of a defect in pd: {reason}")]
+    #[error("the command failed because of a bug in pd: {reason}")]
     Quarantined { reason: Arc<str> },
 }

@@ -40,6 +40,7 @@ impl incidents::fact::FactName {
             | Self::PolicyCreated
             | Self::PolicyUpdated
             | Self::PolicyDeleted
+            | Self::VersionsKept
             | Self::ScheduleCreated
             | Self::ScheduleUpdated
             | Self::ScheduleDeleted
@@ -58,11 +59,21 @@ impl incidents::fact::FactName {
             | Self::ChangeRecorded
             | Self::ChangeRelated
             | Self::IncidentRated
+            | Self::ConferenceBridgeChanged
+            | Self::LateUpdateSent
+            | Self::LeadChanged
+            | Self::MergeCarriedOver
+            | Self::ManualPageOpened
+            | Self::ManualPageAttempted
+            | Self::OrchestrationSet
+            | Self::DependenciesSet
             | Self::ForwardAdvanced
             | Self::RequestDecided
             | Self::AlertEdited
             | Self::IncidentOpened
             | Self::AlertRepeated
+            | Self::TriggersOverlapped
+            | Self::OutagePageNoted
             | Self::AlertResolved
             | Self::IncidentSnoozed
             | Self::AcknowledgersReminded
@@ -108,6 +119,8 @@ impl incidents::fact::FactName {
             | Self::HeartbeatPinged
             | Self::HeartbeatMissed
             | Self::HeartbeatPostponed
+            | Self::HeartbeatExtended
+            | Self::LapseDetected
             | Self::TeamSet
             | Self::TeamDeleted
             | Self::ObjectSaved

@@ -71,5 +71,5 @@ pub fn colleagues(state: &State, schedule: &Schedule, now: Timestamp) -> BTreeSe
 }
 
 pub(crate) fn may_respond(state: &State, user: UserId) -> bool {
-    state.users.get(&user).is_some_and(|user| Access::of_role(user.role) >= Access::Respond)
+    state.users.get(&user).is_some_and(|user| user.role.access() >= Access::Respond)
 }

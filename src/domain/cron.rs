@@ -35,10 +35,14 @@ impl Cron {
             || !self.expression.is_ascii()
             || self.expression.split_whitespace().count() != fields
         {
-            return Err(invalid("it does not have five fields"));
+            return Err(invalid("wrong number of fields"));
         }
-        self.parsed().map_err(|error| invalid(error.to_string().trim_end_matches('.')))?;
-        self.next_after(now).map(drop).ok_or_else(|| invalid("there is no such day"))
+        self.parsed().map_err(|error| {
+            let text = error.to_string();
+            let why = text.trim_start_matches("Component error: ").trim_end_matches('.');
+            invalid(if why == "Number out of bounds" { "a value is out of range" } else { why })
+        })?;
+        self.next_after(now).map(drop).ok_or_else(|| invalid("the expression never matches a date"))
     }
 
     pub fn next_after(&self, at: Timestamp) -> Option<Timestamp> {

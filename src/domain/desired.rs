@@ -54,6 +54,22 @@ pub enum Desired {
     Gone(Deletion),
     /// Another name for an object that is known by its name.
     Renamed(Kind, ObjectId, Arc<str>),
+    /// Separate from the team, because the parent may come later in the file.
+    TeamParent {
+        team: Arc<str>,
+        parent: Option<Arc<str>>,
+    },
+    /// All dependencies of a service or a business service, by kind and name. Separate for the same reason.
+    Dependencies {
+        dependent: (Kind, Arc<str>),
+        supporting: Vec<(Kind, Arc<str>)>,
+    },
+    /// Who is on call for the schedule with this name during `range`. The shifts must not overlap.
+    Shifts {
+        schedule: Arc<str>,
+        range: super::schedule::Span,
+        shifts: Vec<super::schedule::changes::NewOverride>,
+    },
 }
 
 /// A user. `None` leaves a field unchanged: users look after it themselves.
@@ -178,6 +194,8 @@ pub enum DesiredTarget {
     User(EmailFingerprint),
     /// Whoever is on call in this schedule.
     Schedule(Arc<str>),
+    /// From format 7.
+    Team(Arc<str>),
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -206,6 +224,9 @@ pub struct DesiredIntegration {
     pub drawn: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub setup: IntegrationSetup,
+    /// `None`: unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vendor: Option<ObjectId>,
 }
 
 /// A heartbeat without the recorded state.

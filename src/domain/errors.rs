@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use pd_base::error_text::excerpt;
+
 use super::command::Rejection;
 
 /// Maximum length of free text, in characters.
@@ -9,25 +11,36 @@ pub(super) const TEXT_MAX: usize = 10_000;
 /// Maximum length of a short text, in characters.
 pub(super) const LABEL_MAX: usize = 255;
 
+/// A rejection is stored in the journal, so its size is bounded.
+const ERRORS_MAX: usize = 50;
+
 /// All errors of a command, to report them at once.
 #[derive(Default)]
-pub(super) struct Errors(Vec<String>);
+pub(super) struct Errors {
+    listed: Vec<String>,
+    omitted: usize,
+}
 
 impl Errors {
     pub(super) fn add(&mut self, error: impl Into<String>) {
-        self.0.push(error.into());
+        self.unless(false, || error.into());
     }
 
     pub(super) fn unless(&mut self, fine: bool, error: impl FnOnce() -> String) {
-        if !fine {
-            self.0.push(error());
+        if fine {
+            return;
+        }
+        if self.listed.len() < ERRORS_MAX {
+            self.listed.push(excerpt(&error()));
+        } else {
+            self.omitted += 1;
         }
     }
 
     /// Checks a required text.
     pub(super) fn required_text(&mut self, what: &str, text: &str, max: usize) {
         if text.trim().is_empty() {
-            self.add(format!("{what} cannot be empty: give 1 to {max} characters"));
+            self.add(format!("{what} cannot be empty: enter 1 to {max} characters"));
         } else {
             self.text(what, text, max);
         }
@@ -36,21 +49,28 @@ impl Errors {
     /// Checks an optional text.
     pub(super) fn text(&mut self, what: &str, text: &str, max: usize) {
         let length = text.chars().count();
-        self.unless(length <= max, || format!("{what} has {length} characters: at most {max} are allowed"));
+        self.unless(length <= max, || format!("{what} is too long: {length} characters (maximum {max})"));
     }
 
     pub(super) fn duration(&mut self, what: &str, given: Duration, min: Duration, max: Duration) {
         self.unless((min..=max).contains(&given), || {
             let (given, min, max) = (given.as_secs_f64(), min.as_secs(), max.as_secs());
-            format!("{what} is {given} s: it must be between {min} s and {max} s")
+            format!("{what} must be between {min} and {max} seconds (got {given})")
         });
     }
 
     pub(super) fn into_invalid(self) -> Result<(), Rejection> {
-        if self.0.is_empty() { Ok(()) } else { Err(Rejection::Invalid { errors: self.0 }) }
+        self.into_result().map_err(|errors| Rejection::Invalid { errors })
     }
 
     pub(super) fn into_in_use(self) -> Result<(), Rejection> {
-        if self.0.is_empty() { Ok(()) } else { Err(Rejection::InUse { errors: self.0 }) }
+        self.into_result().map_err(|errors| Rejection::InUse { errors })
+    }
+
+    fn into_result(mut self) -> Result<(), Vec<String>> {
+        if self.omitted > 0 {
+            self.listed.push(format!("and {} more", self.omitted));
+        }
+        if self.listed.is_empty() { Ok(()) } else { Err(self.listed) }
     }
 }

@@ -20,10 +20,12 @@ pub struct HandoffNote {
     pub passed_on_at: Option<Timestamp>,
 }
 
-/// The open incidents of the policies that use a schedule, also snoozed and held ones, oldest first.
-pub fn open_incidents(state: &State, schedule: ScheduleId) -> impl Iterator<Item = &Arc<Incident>> {
+/// The open incidents of the policies that use a schedule, including snoozed and held ones, most important first.
+pub fn open_incidents(state: &State, schedule: ScheduleId) -> impl Iterator<Item = &Incident> {
     let policies: BTreeSet<_> = state.policies.referrers(schedule).map(|policy| policy.id).collect();
-    state.incidents.values().filter(move |it| it.is_open() && policies.contains(&it.policy))
+    let open =
+        state.incidents.values().filter(|incident| incident.is_open() && policies.contains(&incident.policy));
+    state.by_importance(open.map(Arc::as_ref)).into_iter()
 }
 
 /// How an open incident stands, in a few words; `time` writes a time for the reader.

@@ -13,6 +13,7 @@ use super::cron::Cron;
 use super::event::EventAddress;
 use super::id::{HeartbeatId, ObjectId, ServiceId};
 use super::incidents::table::{Object, object_fields};
+use super::schedule::Span;
 use super::service::RoutingKey;
 
 /// Longer details are cut.
@@ -25,6 +26,15 @@ const SPREAD_MAX: Duration = Duration::from_secs(30);
 const CRON_GRACE: Duration = Duration::from_secs(5 * 60);
 /// A ping this long before a run counts for that run, since the job's clock may be ahead.
 const EARLY_MAX: Duration = Duration::from_secs(10);
+/// After a server starts or resumes, checks wait this long for it to report the outage and process stored pings.
+const SETTLE_TIME: Duration = Duration::from_secs(15);
+/// Checks never wait longer, so that a server in a crash loop cannot hold them back.
+pub(crate) const CHECK_DELAY_MAX: Duration = Duration::from_secs(75);
+
+/// When a heartbeat with this deadline is checked, if a server last started or resumed at `up_since`.
+pub(crate) fn check_time(due_at: Timestamp, up_since: Timestamp) -> Timestamp {
+    up_since.plus(SETTLE_TIME).clamp(due_at, due_at.plus(CHECK_DELAY_MAX))
+}
 
 /// A monitor that expects regular pings and opens an incident when one is missing.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -78,6 +88,31 @@ impl Heartbeat {
         expected.plus(self.grace).plus(self.check_offset())
     }
 
+    /// The extended deadline, if the ping that was due at `due_at` may have been lost in this outage.
+    pub(crate) fn deadline_after_outage(&self, due_at: Timestamp, outage: Span) -> Option<Timestamp> {
+        if outage.start > due_at || outage.end <= self.earliest_expected(due_at) {
+            return None;
+        }
+        // Otherwise a restart at the same time each day would hide a dead daily job forever.
+        let is_brief = outage.end.since(outage.start) < self.grace && outage.end < due_at;
+        if is_brief && self.beat.is_extended {
+            return None;
+        }
+        Some(self.due_after(outage.end))
+    }
+
+    /// The earliest time at which the ping with this deadline would normally arrive.
+    fn earliest_expected(&self, due_at: Timestamp) -> Timestamp {
+        let expected = due_at.minus(self.grace + self.check_offset());
+        let earliest = match self.beat.started_at {
+            Some(started_at) if self.max_runtime.is_some() && !self.beat.is_extended => started_at,
+            _ if self.cron.is_some() => expected.minus(EARLY_MAX),
+            // A job whose runtime varies can be as early as it can be late.
+            _ => expected.minus(self.grace),
+        };
+        self.beat.last.as_ref().map_or(earliest, |last| earliest.max(last.at))
+    }
+
     fn check_offset(&self) -> Duration {
         let most = (self.grace / 10).min(SPREAD_MAX);
         let share = self.id.as_str().bytes().fold(0u32, |sum, byte| (sum * 31 + u32::from(byte)) % 1_000);
@@ -101,6 +136,9 @@ pub struct HeartbeatState {
     /// When it is missed unless a ping comes; `None`: no ping is expected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub due_at: Option<Timestamp>,
+    /// Whether an outage has extended the deadline since the last ping.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_extended: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, VariantArray, IntoStaticStr)]

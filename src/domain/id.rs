@@ -14,7 +14,7 @@ const ALPHABET: &[u8; 36] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const OBJECTS: u64 = 2_176_782_336;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not an id: expected P followed by six letters or digits")]
+#[error("`{0}` is not a valid ID: expected P followed by six letters or digits")]
 pub struct InvalidId(String);
 
 /// The id of a configuration object: `P` and six of `0-9A-Z`.
@@ -64,7 +64,7 @@ impl<'de> Deserialize<'de> for ObjectId {
         impl de::Visitor<'_> for Text {
             type Value = ObjectId;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an id such as P1A2B3C")
+                f.write_str("an ID such as P1A2B3C")
             }
             fn visit_str<E: de::Error>(self, text: &str) -> Result<ObjectId, E> {
                 text.parse().map_err(E::custom)

@@ -4,11 +4,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::merged_source::MergedSource;
+use crate::paged_levels::PagedLevels;
+use crate::status_update::UpdateRecipients;
+use pd_base::fields::is_default;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
 use super::action::{ActionKind, LastActor};
+use super::conference_bridge::ConferenceBridge;
 use super::event::{DedupKey, EventAddress, EventExcerpt, Severity};
 use super::id::{
     ContactMethodId, IncidentNumber, IntegrationId, MaintenanceWindowId, PolicyId, PriorityId, ServiceId,
@@ -21,6 +26,7 @@ use super::rule::{AmendedFields, RuleEffect, RuleRef};
 use super::schedule::LevelOnCall;
 use super::support_hours::UrgencyChange;
 use super::user::{Channel, Urgency};
+use crate::outage::OutagePage;
 
 /// A problem of a service that responders work on.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -40,6 +46,17 @@ pub struct Incident {
     /// Description of an incident that was opened by hand, cut to 1 KiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conference_bridge: Option<Arc<ConferenceBridge>>,
+    /// Who coordinates the response. From format 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lead: Option<UserId>,
+    /// What merges carried over, oldest first. From format 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub merged: Vec<Arc<MergedSource>>,
+    /// Whether a user opened it to page someone. Such a page repeats, then escalates. From format 7.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_manual_page: bool,
     pub status: Status,
     pub created_at: Timestamp,
     /// When anything about it last changed.
@@ -103,6 +120,10 @@ impl Incident {
             policy: opened.policy,
             incident_key: None,
             details: None,
+            conference_bridge: None,
+            lead: None,
+            merged: Vec::new(),
+            is_manual_page: false,
             status: Status::Triggered,
             created_at: opened.at,
             updated_at: opened.at,
@@ -149,6 +170,11 @@ impl Incident {
         self.timeline.shrink_to_fit();
         self.assignments.shrink_to_fit();
         self.escalation.pages.shrink_to_fit();
+    }
+
+    /// When its first alert arrived. After a database outage, that can be long before the incident was opened.
+    pub fn started_at(&self) -> Timestamp {
+        self.alerts.first().map_or(self.created_at, |alert| alert.created_at.min(self.created_at))
     }
 
     /// Whether it is triggered or acknowledged.
@@ -305,6 +331,9 @@ pub struct Acknowledgement {
 pub struct Escalation {
     /// The level that was paged last, from 1; 0: none.
     pub level: u8,
+    /// From format 7.
+    #[serde(default, skip_serializing_if = "PagedLevels::is_empty")]
+    pub paged: PagedLevels,
     /// Number of completed rounds through all levels.
     pub round: u8,
     /// When the next level is paged; `None`: acknowledged, resolved or exhausted.
@@ -325,6 +354,9 @@ pub struct Escalation {
     /// Whether its assignees were chosen by hand. Then the policy waits, unless none of them can be reached.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_hand: bool,
+    /// How often the assignees of a manual page have been paged.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub attempts: u8,
     /// Whether the last resort was paged since the escalation began.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fallback: bool,
@@ -405,6 +437,9 @@ pub struct Alert {
     pub latest: EventAddress,
     /// When its latest trigger was accepted.
     pub latest_at: Timestamp,
+    /// When another door accepted a trigger that may really be later than a replayed `latest`. From format 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_door_at: Option<Timestamp>,
     /// Number of triggers.
     pub events: u64,
     /// Where a merge moved it. This copy is outdated then.
@@ -433,6 +468,7 @@ impl Alert {
             first: address,
             latest: address,
             latest_at: accepted_at,
+            other_door_at: None,
             events: 1,
             moved: None,
             amended: None,
@@ -502,6 +538,8 @@ impl LogEntry {
                 (users.clone(), true, false)
             }
             LogEntryKind::FallbackPaged { user } => (vec![*user], true, false),
+            LogEntryKind::OutagePaged(page) => (vec![page.user], false, false),
+            LogEntryKind::LeadChanged { lead } => (Vec::from_iter(*lead), true, false),
             LogEntryKind::Acknowledged | LogEntryKind::Resolved { .. } => (Vec::new(), false, true),
             LogEntryKind::Reminded { users } | LogEntryKind::RespondersRequested { users, .. } => {
                 (users.clone(), false, false)
@@ -520,6 +558,8 @@ impl LogEntry {
             | LogEntryKind::Unacknowledged { .. }
             | LogEntryKind::PathRepeated { .. }
             | LogEntryKind::PathExhausted
+            | LogEntryKind::PageRepeated { .. }
+            | LogEntryKind::BridgeChanged { .. }
             | LogEntryKind::NobodyReached { .. }
             | LogEntryKind::Annotated { .. }
             | LogEntryKind::TitleChanged { .. }
@@ -622,6 +662,8 @@ pub enum LogEntryKind {
         contact_method: ContactMethodId,
         outcome: NotifyOutcome,
     },
+    /// A server paged a user about it during a database outage, possibly before it was opened. From format 7.
+    OutagePaged(Arc<OutagePage>),
     /// The outcome of a message that only said how the incident stands.
     Informed {
         to: Audience,
@@ -677,6 +719,22 @@ pub enum LogEntryKind {
         message: Arc<str>,
         /// Number of subscribers it was sent to.
         subscribers: u32,
+        /// From format 7.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        recipients: Option<Arc<UpdateRecipients>>,
+    },
+    /// From format 7.
+    LeadChanged {
+        lead: Option<UserId>,
+    },
+    /// From format 7.
+    BridgeChanged {
+        bridge: Option<Arc<ConferenceBridge>>,
+    },
+    /// The assignees of a manual page were paged again. From format 7.
+    PageRepeated {
+        /// From 2.
+        attempt: u8,
     },
     SubscribersChanged {
         added: Vec<UserId>,
@@ -772,6 +830,8 @@ pub enum UnacknowledgeReason {
     SnoozeEnded,
     /// Whoever acknowledged it is no longer on call.
     ShiftEnded,
+    /// A replay showed that its alert had resolved and then fired again.
+    FiredAgain,
 }
 
 /// Why a level was paged.

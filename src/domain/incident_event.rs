@@ -89,6 +89,9 @@ impl EventType {
             | LogEntryKind::AlertResolved { .. }
             | LogEntryKind::PathRepeated { .. }
             | LogEntryKind::PathExhausted
+            | LogEntryKind::PageRepeated { .. }
+            | LogEntryKind::LeadChanged { .. }
+            | LogEntryKind::BridgeChanged { .. }
             | LogEntryKind::NobodyReached { .. }
             | LogEntryKind::Notified { .. }
             | LogEntryKind::NotificationsCancelled { .. }
@@ -110,6 +113,7 @@ impl EventType {
             | LogEntryKind::Released { .. }
             | LogEntryKind::Answered { .. }
             | LogEntryKind::Informed { .. }
+            | LogEntryKind::OutagePaged(_)
             | LogEntryKind::Omitted { .. } => return None,
         })
     }

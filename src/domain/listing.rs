@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+use crate::id::PriorityId;
+use crate::involvement::OwnIncidents;
 use pd_base::time::Timestamp;
 
 use crate::event::DedupKey;
@@ -81,7 +83,10 @@ pub struct IncidentFilter {
     pub statuses: Vec<&'static str>,
     pub services: Vec<ServiceId>,
     pub urgencies: Vec<Urgency>,
+    pub priorities: Vec<Option<PriorityId>>,
     pub users: Vec<UserId>,
+    /// If not empty, replaces `users`: the incident need not be assigned to be one of theirs.
+    pub involved: Vec<OwnIncidents>,
     pub key: Option<DedupKey>,
     pub since: Option<Timestamp>,
     pub until: Option<Timestamp>,
@@ -103,14 +108,19 @@ impl IncidentFilter {
             && (self.statuses.is_empty() || self.statuses.contains(&incident.status.as_str()))
             && (self.services.is_empty() || self.services.contains(&incident.service))
             && (self.urgencies.is_empty() || self.urgencies.contains(&incident.urgency))
-            && (self.users.is_empty() || self.is_assigned(incident))
+            && (self.priorities.is_empty() || self.priorities.contains(&incident.priority))
+            && self.matches_users(incident)
             && self.since.is_none_or(|since| since <= incident.created_at)
             && self.until.is_none_or(|until| incident.created_at < until)
             && self.key.as_ref().is_none_or(|key| has_key(incident, key))
     }
 
-    fn is_assigned(&self, incident: &Incident) -> bool {
-        incident.is_open() && incident.assignments.iter().any(|it| self.users.contains(&it.user))
+    fn matches_users(&self, incident: &Incident) -> bool {
+        if !self.involved.is_empty() {
+            return self.involved.iter().any(|own| own.includes(incident));
+        }
+        self.users.is_empty()
+            || incident.assignments.iter().any(|assignment| self.users.contains(&assignment.user))
     }
 }
 

@@ -1,5 +1,6 @@
-//! Messages that tell users what concerns them, and are about no incident. None of them wakes anybody.
+//! Messages that inform a user and need no reply. None of them wakes anyone.
 
+use crate::id::IncidentNumber;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -32,8 +33,34 @@ pub enum Notice {
     TookOverLastResort,
     /// Web Push to this browser of the user has begun to fail.
     PushFailed(ContactMethodId),
+    /// Sent to an address that used to get the user's sign-in codes. From format 7.
+    SignInAddressChanged {
+        by: Option<UserId>,
+    },
+    /// An SSO account can now sign in as the user. From format 7.
+    SsoLinked,
+    /// A session expired or was evicted, together with its push subscription. From format 7.
+    PushRemoved,
+    /// Nobody has acknowledged the page that the user sent. From format 7.
+    PageUnanswered(IncidentNumber),
+    /// Someone else made the user the lead. From format 7.
+    MadeLead(IncidentNumber),
+    /// The person whom the user asked to lead has declined. From format 7.
+    LeadDeclined {
+        number: IncidentNumber,
+        user: UserId,
+    },
+    /// An incident that the user worked on, or was told is resolved, has triggered again. From format 7.
+    Reopened(IncidentNumber),
+    /// The status update with this number in `State::late_updates`. From format 7.
+    LateUpdate(u64),
     /// The user's shift has started, and something is handed over.
     Handoff {
+        schedule: ScheduleId,
+        at: Timestamp,
+    },
+    /// Tells a team channel who has come on call, or that nobody has. From format 7.
+    HandoffAnnouncement {
         schedule: ScheduleId,
         at: Timestamp,
     },

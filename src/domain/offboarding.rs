@@ -1,13 +1,17 @@
 //! What a user who leaves is responsible for, and who is proposed to take it over.
 
+use std::collections::BTreeSet;
+
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::cover::may_respond;
 use super::id::{EscalationRuleId, IncidentNumber, LayerId, OverrideId, PolicyId, ScheduleId, UserId};
 use super::incidents::state::State;
-use super::policy::Target;
+use super::policy::{DirectTarget, Target};
 use super::schedule::{Schedule, Span, gaps};
+use crate::analysis::reachability::reachability;
+use crate::user::{Channel, Urgency};
 
 /// In the order in which they are handed over: incidents go to whoever is on call afterwards.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -18,6 +22,8 @@ pub enum Duty {
     Override(ScheduleId, OverrideId),
     Level(PolicyId, EscalationRuleId),
     Incident(IncidentNumber),
+    /// From format 7.
+    Lead(IncidentNumber),
 }
 
 /// In order.
@@ -32,13 +38,19 @@ pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
         let overrides = schedule.overrides.iter().filter(|it| it.user == user && it.end > now);
         found.extend(overrides.map(|entry| Duty::Override(schedule.id, entry.id)));
     }
-    for policy in state.policies.referrers(user) {
-        let levels = policy.rules.iter().filter(|rule| rule.targets.contains(&Target::User(user)));
+    for (policy, _) in state.standing_levels(user) {
+        // A team simply loses a member, unless it has no other responder.
+        let levels = policy.rules.iter().filter(|rule| {
+            rule.targets.contains(&Target::User(user))
+                || state.direct_targets(rule).eq([DirectTarget::User(user)])
+        });
         found.extend(levels.map(|rule| Duty::Level(policy.id, rule.id)));
     }
     let assigned =
         state.incidents.values().filter(|it| it.is_open() && it.assignments.iter().any(|it| it.user == user));
     found.extend(assigned.map(|incident| Duty::Incident(incident.number)));
+    let led = state.incidents.values().filter(|incident| incident.is_open() && incident.lead == Some(user));
+    found.extend(led.map(|incident| Duty::Lead(incident.number)));
     found.sort();
     found
 }
@@ -49,7 +61,7 @@ impl Duty {
         match self {
             Self::LastResort => true,
             Self::Layer(..) | Self::Level(..) => {
-                self.targets(state).iter().all(|target| *target == Target::User(user))
+                self.targets(state).iter().all(|target| *target == DirectTarget::User(user))
             }
             Self::Override(schedule, id) => state.schedules.get(&schedule).is_some_and(|schedule| {
                 let (own, overrides): (Vec<_>, _) =
@@ -63,33 +75,39 @@ impl Duty {
                     !gaps(&state.resolve_schedule(&without).shifts(rest), rest).is_empty()
                 })
             }),
-            Self::Incident(_) => false,
+            Self::Incident(_) | Self::Lead(_) => false,
         }
     }
 
     /// Whether this user is in that layer or level already.
     pub fn has(self, state: &State, user: UserId) -> bool {
-        self.targets(state).contains(&Target::User(user))
+        self.targets(state).contains(&DirectTarget::User(user))
     }
 
-    fn targets(self, state: &State) -> Vec<Target> {
+    fn targets(self, state: &State) -> Vec<DirectTarget> {
         match self {
             Self::Layer(schedule, id) => {
                 let layer = state.schedules.get(&schedule).and_then(|it| it.layer(id));
-                layer.into_iter().flat_map(|layer| &layer.users).copied().map(Target::User).collect()
+                layer.into_iter().flat_map(|layer| &layer.users).copied().map(DirectTarget::User).collect()
             }
             Self::Level(policy, id) => {
                 let levels = state.policies.get(&policy).into_iter().flat_map(|it| &it.rules);
-                levels.filter(|rule| rule.id == id).flat_map(|rule| &rule.targets).copied().collect()
+                levels.filter(|rule| rule.id == id).flat_map(|rule| state.direct_targets(rule)).collect()
             }
-            Self::LastResort | Self::Override(..) | Self::Incident(_) => Vec::new(),
+            Self::LastResort | Self::Override(..) | Self::Incident(_) | Self::Lead(_) => Vec::new(),
         }
     }
 }
 
 /// Who is proposed where somebody must take over: a user who can be paged, at best of the same team, there now, and the one
 /// who asks.
-pub fn propose(state: &State, user: UserId, asker: Option<UserId>, now: Timestamp) -> Option<UserId> {
+pub fn propose(
+    state: &State,
+    user: UserId,
+    asker: Option<UserId>,
+    channels: &BTreeSet<Channel>,
+    now: Timestamp,
+) -> Option<UserId> {
     let is_colleague =
         |other| state.teams.referrers(user).any(|team| team.members.iter().any(|it| it.user == other));
     let able = state
@@ -97,7 +115,14 @@ pub fn propose(state: &State, user: UserId, asker: Option<UserId>, now: Timestam
         .values()
         .filter(|it| it.id != user && !it.contact_methods.is_empty() && may_respond(state, it.id));
     able.min_by_key(|it| {
-        (!is_colleague(it.id), state.absences.is_absent(it.id, now), Some(it.id) != asker, it.created_at)
+        let is_reachable = reachability(it, Urgency::High, channels).is_reachable();
+        (
+            !is_reachable,
+            !is_colleague(it.id),
+            state.absences.is_absent(it.id, now),
+            Some(it.id) != asker,
+            it.created_at,
+        )
     })
     .map(|it| it.id)
 }

@@ -1,5 +1,6 @@
 //! Escalation policies: whom to page, and in which order.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
-use super::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, UserId};
+use super::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, TeamId, UserId};
+use super::incidents::state::State;
 use super::incidents::table::{Object, object_fields};
 
 /// An ordered list of levels.
@@ -34,6 +36,7 @@ impl Object for EscalationPolicy {
         let target = |target: &Target| match target {
             Target::User(id) => id.object_id(),
             Target::Schedule(id) => id.object_id(),
+            Target::Team(id) => id.object_id(),
         };
         let channels = self.rules.iter().flat_map(|rule| &rule.channels).copied();
         self.rules.iter().flat_map(|rule| &rule.targets).map(target).chain(channels).collect()
@@ -88,4 +91,57 @@ pub enum Target {
     User(UserId),
     /// Whoever is on call in this schedule at that moment.
     Schedule(ScheduleId),
+    /// The team's responders at that moment. From format 7.
+    Team(TeamId),
+}
+
+impl Target {
+    pub fn is_team(&self) -> bool {
+        matches!(self, Self::Team(_))
+    }
+
+    pub fn schedule(&self) -> Option<ScheduleId> {
+        match self {
+            Self::Schedule(id) => Some(*id),
+            Self::User(_) | Self::Team(_) => None,
+        }
+    }
+}
+
+/// A [`Target`] after each team has been replaced by its responders.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DirectTarget {
+    User(UserId),
+    Schedule(ScheduleId),
+}
+
+impl State {
+    /// A level's targets in order. A team contributes the responders that the level does not already have, so that each
+    /// of them gets one turn in a round robin.
+    pub fn direct_targets(&self, rule: &EscalationRule) -> impl Iterator<Item = DirectTarget> {
+        let mut members = BTreeSet::new();
+        rule.targets.iter().flat_map(move |target| {
+            let (direct, mut responders) = match *target {
+                Target::User(id) => (Some(DirectTarget::User(id)), Vec::new()),
+                Target::Schedule(id) => (Some(DirectTarget::Schedule(id)), Vec::new()),
+                Target::Team(id) => (None, self.team_responders(id).collect()),
+            };
+            responders.retain(|user| !rule.targets.contains(&Target::User(*user)) && members.insert(*user));
+            direct.into_iter().chain(responders.into_iter().map(DirectTarget::User))
+        })
+    }
+
+    /// The policies that page the user regardless of any schedule, each with the index of the first such level.
+    pub fn standing_levels(&self, user: UserId) -> impl Iterator<Item = (&Arc<EscalationPolicy>, usize)> {
+        let by_team = self.teams.referrers(user).flat_map(|team| self.policies.referrers(team.id));
+        let policies: BTreeMap<PolicyId, _> =
+            self.policies.referrers(user).chain(by_team).map(|policy| (policy.id, policy)).collect();
+        let pages_user = move |rule: &EscalationRule| {
+            self.direct_targets(rule).any(|target| target == DirectTarget::User(user))
+        };
+        policies
+            .into_values()
+            .filter_map(move |policy| Some((policy, policy.rules.iter().position(pages_user)?)))
+    }
 }

@@ -35,6 +35,11 @@ pub enum Reply {
 }
 
 impl Reply {
+    /// Whether the user is helping, or has been asked and has not declined.
+    pub fn is_active(self) -> bool {
+        matches!(self, Self::Pending | Self::Joined)
+    }
+
     /// The API's name.
     pub fn as_str(self) -> &'static str {
         self.into()

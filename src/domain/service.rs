@@ -18,9 +18,13 @@ use super::desired::fold_name;
 use super::event::Severity;
 use super::id::{IntegrationId, ObjectId, PolicyId, ServiceId};
 use super::incidents::table::{Object, object_fields};
+use super::orchestration::Orchestration;
 use super::sealed::{Sealed, SealedKey};
 use super::support_hours::{self, ScheduledAction, SupportHours, UrgencyChange};
 use super::user::Urgency;
+
+/// The name of the service on which `pd` reports its own problems.
+pub const OWN_SERVICE: &str = "pd";
 
 /// Something that can fail, and that users are responsible for.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -60,6 +64,15 @@ pub struct Service {
     /// How long an alert must fire before it pages, unless a rule says otherwise. `None`: it pages at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto_pause: Option<Duration>,
+    /// `None`: it has no rules and no catch-all actions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub orchestration: Option<Arc<Orchestration>>,
+    /// Whether the orchestration is kept but skipped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub orchestration_disabled: bool,
+    /// Services and business services, sorted; see [`super::dependency`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub depends_on: Vec<ObjectId>,
     /// In order of creation.
     pub integrations: Vec<Integration>,
 }
@@ -70,7 +83,10 @@ impl Object for Service {
     /// Includes its integrations, because alerts refer only to these.
     fn references(&self) -> Vec<ObjectId> {
         let integrations = self.integrations.iter().map(|integration| integration.id.object_id());
-        integrations.chain([self.escalation_policy.object_id()]).collect()
+        integrations
+            .chain([self.escalation_policy.object_id()])
+            .chain(self.depends_on.iter().copied())
+            .collect()
     }
 }
 

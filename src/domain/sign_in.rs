@@ -3,16 +3,19 @@
 //! The state has no secret. What is typed or opened follows from a code's nonce and the installation's key; whoever submits a
 //! command has checked it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::access::Access;
 use super::command::NewUser;
+use super::credential::Origin;
 use super::id::UserId;
 use super::id::{ContactMethodId, TokenId};
+use super::incidents::state::State;
 use super::token::SessionKind;
 use super::user::Role;
 
@@ -43,6 +46,17 @@ pub struct SignIns {
     /// The contact method by which the browser of a session gets Web Push.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub devices: BTreeMap<TokenId, ContactMethodId>,
+    /// Contact methods that get pages but no sign-in codes: they were added with a restricted credential, or may be on a
+    /// lost device. From format 7.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub untrusted_methods: BTreeSet<ContactMethodId>,
+    /// Links in notifications that were sent to the user before this time no longer act. From format 7.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub links_revoked_at: Option<Timestamp>,
+    /// Set if the user was deleted: the fingerprint of their email. Together with `identity`, it keeps SSO from
+    /// creating the user again. From format 7.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deleted_email: Option<Arc<str>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -52,6 +66,9 @@ pub struct Code {
     pub created_at: Timestamp,
     pub wrong_tries: u8,
     pub used_at: Option<Timestamp>,
+    /// `None`: requested on the sign-in page, or created before format 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -86,21 +103,30 @@ pub enum Proof {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum CodeRefusal {
-    #[error("it was used at {}; if that was not you, have an administrator end that session", .0.to_iso())]
+    #[error("it was already used at {}; if that was not you, ask an admin to revoke that session", .0.to_iso())]
     Used(Timestamp),
-    #[error("it has expired, or a newer one has replaced it")]
+    #[error("it has expired or was replaced by a newer one")]
     Ended,
-    #[error("too many wrong codes were tried; its link still works")]
+    #[error("there were too many failed attempts; the sign-in link still works")]
     Guessed,
 }
 
 impl Code {
     pub fn expires_at(&self) -> Timestamp {
-        self.created_at.plus(if matches!(self.kind, CodeKind::Invitation(_)) {
-            INVITATION_LIFETIME
-        } else {
-            CODE_LIFETIME
-        })
+        let is_invitation = matches!(self.kind, CodeKind::Invitation(_));
+        let end = self.created_at.plus(if is_invitation { INVITATION_LIFETIME } else { CODE_LIFETIME });
+        self.session_origin().and_then(|origin| origin.expires_at).map_or(end, |limit| end.min(limit))
+    }
+
+    /// Whether it has neither been used nor expired.
+    pub fn is_pending(&self, now: Timestamp) -> bool {
+        self.used_at.is_none() && now < self.expires_at()
+    }
+
+    /// What a session that starts with this code derives from. An emailed invitation passes nothing on, because its
+    /// creator never sees the link.
+    pub fn session_origin(&self) -> Option<Origin> {
+        self.origin.filter(|_| self.kind != CodeKind::Invitation(Some(Way::Mail)))
     }
 
     /// # Errors
@@ -149,6 +175,22 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// The existing user who is linked to this account.
+    pub fn linked_user(&self, state: &State) -> Option<UserId> {
+        let is_linked = |known: &SignIns| known.deleted_email.is_none() && self.is_linked_in(known);
+        state.sign_ins.iter().find(|(_, known)| is_linked(known)).map(|(user, _)| *user)
+    }
+
+    /// The user who becomes an observer if this account is in none of the configured groups. Groups never change an owner.
+    pub fn user_to_demote(&self, state: &State) -> Option<UserId> {
+        let user = state.users.get(&self.linked_user(state)?)?;
+        (user.role != Role::Owner && user.role.access() > Access::ManageSelf).then_some(user.id)
+    }
+
+    pub(crate) fn is_linked_in(&self, known: &SignIns) -> bool {
+        known.identity.as_ref().is_some_and(|linked| linked.is_same(self))
+    }
+
     pub fn is_same(&self, other: &Self) -> bool {
         self.issuer == other.issuer && self.ids.iter().any(|id| other.ids.contains(id))
     }
@@ -177,4 +219,7 @@ pub struct ProviderSignIn {
     /// By the groups; `None`: unknown, or no roles are configured.
     pub role: Option<Role>,
     pub session: NewSession,
+    /// When the user last entered their credentials at the provider, if it says so.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub authenticated_at: Option<Timestamp>,
 }

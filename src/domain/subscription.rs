@@ -52,13 +52,11 @@ impl Scope {
     }
 
     fn has(self, state: &State, incident: &Incident) -> bool {
-        match self {
+        incident.scopes().any(|(service, policy)| match self {
             Self::All => true,
-            Self::Service(id) => incident.service == id,
-            Self::Team(id) => {
-                state.teams.get(&id).is_some_and(|team| team.policies.contains(&incident.policy))
-            }
-        }
+            Self::Service(id) => service == id,
+            Self::Team(id) => state.teams.get(&id).is_some_and(|team| team.policies.contains(&policy)),
+        })
     }
 }
 

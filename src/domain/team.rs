@@ -10,7 +10,9 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
+use super::cover::may_respond;
 use super::id::{ObjectId, PolicyId, ScheduleId, TeamId, UserId};
+use super::incidents::state::State;
 use super::incidents::table::{Object, object_fields};
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -20,6 +22,9 @@ pub struct Team {
     pub name: Arc<str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<Arc<str>>,
+    /// Informational: a team inherits nothing from its parent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<TeamId>,
     /// In order of joining.
     pub members: Vec<Member>,
     /// Their services belong to the team, too.
@@ -37,7 +42,28 @@ impl Object for Team {
     fn references(&self) -> Vec<ObjectId> {
         let members = self.members.iter().map(|member| member.user.object_id());
         let policies = self.policies.iter().map(|id| id.object_id());
-        members.chain(policies).chain(self.schedules.iter().map(|id| id.object_id())).collect()
+        let schedules = self.schedules.iter().map(|id| id.object_id());
+        members.chain(policies).chain(schedules).chain(self.parent.map(TeamId::object_id)).collect()
+    }
+}
+
+impl Team {
+    /// Everyone except observers, in order of joining.
+    pub(crate) fn active_members(&self) -> impl Iterator<Item = UserId> {
+        self.members.iter().filter(|member| member.role != TeamRole::Observer).map(|member| member.user)
+    }
+}
+
+impl State {
+    /// Who is paged when a level targets the team. Users who could not acknowledge the page are left out.
+    pub fn team_responders(&self, team: TeamId) -> impl Iterator<Item = UserId> {
+        let members = self.teams.get(&team).into_iter().flat_map(|team| team.active_members());
+        members.filter(|user| may_respond(self, *user))
+    }
+
+    /// The team, its parent, and so on up to the root.
+    pub fn team_lineage(&self, team: TeamId) -> impl Iterator<Item = TeamId> {
+        std::iter::successors(Some(team), |id| self.teams.get(id)?.parent).take(self.teams.len() + 1)
     }
 }
 
@@ -68,6 +94,9 @@ pub struct TeamChange {
     pub name: Option<Arc<str>>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub description: Option<Option<Arc<str>>>,
+    /// `Some(None)` removes it.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub parent: Option<Option<TeamId>>,
     /// A new member, or a member with a new role.
     pub join: Option<Member>,
     /// A member who leaves.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::channel::{Channel, ExtraField};
 use super::errors::Errors;
-use super::id::{ObjectId, TeamId};
+use super::id::{ObjectId, ScheduleId, TeamId};
 use super::incident::Incident;
 use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
@@ -20,6 +20,9 @@ use super::user::ContactHealth;
 
 const COUNT_MAX: usize = 2_000;
 const NAME_MAX: usize = 100;
+const HANDOFFS_MAX: usize = 50;
+/// So that the posts for the handoffs of one decision fit into a journal entry.
+const ANNOUNCERS_MAX: usize = 5;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct TeamChannel {
@@ -30,6 +33,9 @@ pub struct TeamChannel {
     pub channel: Channel,
     #[serde(flatten)]
     pub endpoint: Endpoint,
+    /// The schedules whose handoffs are announced here. From format 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub handoffs: Vec<ScheduleId>,
     /// Ignored in requests.
     #[serde(default, skip_serializing_if = "is_default")]
     pub health: ContactHealth,
@@ -38,9 +44,14 @@ pub struct TeamChannel {
 
 impl TeamChannel {
     /// As requested: it gets its id and time when the command is decided.
-    pub fn requested(name: &str, channel: Channel, endpoint: Endpoint) -> Box<StoredObject> {
+    pub fn requested(
+        name: &str,
+        channel: Channel,
+        endpoint: Endpoint,
+        handoffs: Vec<ScheduleId>,
+    ) -> Box<StoredObject> {
         let (id, health, created_at) = (ObjectId::FIRST, ContactHealth::default(), Timestamp::EPOCH);
-        Self { id, name: name.trim().into(), channel, endpoint, health, created_at }.stored()
+        Self { id, name: name.trim().into(), channel, endpoint, handoffs, health, created_at }.stored()
     }
 
     pub fn stored(self) -> Box<StoredObject> {
@@ -63,7 +74,7 @@ impl Object for TeamChannel {
     object_fields!(Kind::TeamChannel, id: ObjectId, name: name, table: team_channels);
 
     fn references(&self) -> Vec<ObjectId> {
-        Vec::new()
+        self.handoffs.iter().map(|id| id.object_id()).collect()
     }
 }
 
@@ -81,23 +92,35 @@ impl ObjectRules for TeamChannel {
     ) -> Box<StoredObject> {
         errors.required_text("name", &self.name, NAME_MAX);
         errors.unless(state.team_channels.with_name(&self.name).all(|other| other.id == id), || {
-            format!("there is a team channel `{}` already: choose another name", self.name)
+            format!("a team channel named `{}` already exists: choose another name", self.name)
         });
         let takes_secret = self.channel.spec().extra == Some(ExtraField::Secret);
         errors.unless(takes_secret || self.endpoint.secret.is_none(), || {
-            "secret: this type has none: leave it out".to_owned()
+            "secret: not supported for this channel type".to_owned()
         });
+        errors.unless(self.handoffs.len() <= HANDOFFS_MAX, || {
+            format!("handoffs: a team channel can announce at most {HANDOFFS_MAX} schedules")
+        });
+        for schedule in &self.handoffs {
+            errors.unless(state.schedules.contains_key(schedule), || {
+                format!("handoffs: schedule {schedule} not found")
+            });
+            let others = state.team_channels.referrers(*schedule).filter(|other| other.id != id);
+            errors.unless(others.count() < ANNOUNCERS_MAX, || {
+                format!("handoffs: at most {ANNOUNCERS_MAX} team channels can announce one schedule")
+            });
+        }
         let old = state.team_channels.get(&id);
         errors.unless(old.is_none_or(|old| old.channel == self.channel), || {
-            "the type of a team channel cannot change: create another one".to_owned()
+            "the type of a team channel cannot be changed: create a new channel".to_owned()
         });
         let same = old.filter(|old| old.endpoint.address == self.endpoint.address);
         let health = same.map(|old| old.health.clone()).unwrap_or_default();
         Self { id, health, created_at, ..self.clone() }.stored()
     }
 
-    fn with_references(&self, _: &[ObjectId]) -> Box<StoredObject> {
-        self.clone().stored()
+    fn with_references(&self, ids: &[ObjectId]) -> Box<StoredObject> {
+        Self { handoffs: ids.iter().copied().map(ScheduleId::from).collect(), ..self.clone() }.stored()
     }
 }
 

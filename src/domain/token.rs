@@ -7,6 +7,7 @@ use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::credential::Origin;
 use super::id::{ObjectId, TokenId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, object_fields};
@@ -34,6 +35,12 @@ pub struct Token {
     /// Set if its user got it by signing in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionKind>,
+    /// `None`: created before format 7, on the server's machine, or by signing in with SSO or a code that `pd` sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
+    /// For a session from SSO: when the user last entered their credentials at the provider. From format 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub authenticated_at: Option<Timestamp>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -52,7 +59,16 @@ impl Token {
 
     /// Unless it is used before; `None`: never.
     pub fn ends_at(&self, state: &State) -> Option<Timestamp> {
-        self.expires_at.or_else(|| self.session.map(|_| self.last_use(state).plus(SESSION_IDLE_MAX)))
+        let idle_until = self.session.map(|_| self.last_use(state).plus(SESSION_IDLE_MAX));
+        self.expires_at.into_iter().chain(idle_until).min()
+    }
+
+    /// For a session: when its user last proved who they are.
+    pub fn signed_in_at(&self) -> Timestamp {
+        self.origin
+            .and_then(|origin| origin.signed_in_at)
+            .or(self.authenticated_at)
+            .unwrap_or(self.created_at)
     }
 
     pub fn is_valid(&self, state: &State, now: Timestamp) -> bool {

@@ -121,6 +121,14 @@ pub struct ContactMethod {
     pub health: ContactHealth,
 }
 
+impl ContactMethod {
+    /// Releases before 0.4.0 stored addresses of any size. Pages skip these, because they would not fit in a journal entry.
+    pub fn is_oversized(&self) -> bool {
+        self.address.text.len() + self.secret.as_ref().map_or(0, |secret| secret.text.len())
+            > SEALED_BYTES_MAX
+    }
+}
+
 /// What is known of whether messages reach a contact method. Times are to the hour, except for those of tests.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ContactHealth {
@@ -204,6 +212,12 @@ impl Occasion {
         matches!(self, Self::ShiftStart | Self::ShiftEnd | Self::Handoff)
     }
 }
+
+/// Leaves room for the encryption of the longest address and a secret.
+const SEALED_BYTES_MAX: usize = 16 << 10;
+
+/// The label of the contact method that a new user gets for the account's email.
+pub const DEFAULT_EMAIL_LABEL: &str = "Default";
 
 /// Address of the terminal.
 pub const CONSOLE_ADDRESS: &str = "console";

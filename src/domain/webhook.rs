@@ -18,6 +18,8 @@ use super::subscriber::{Endpoint, Subscriber};
 /// Maximum number for the same service, for the same team, and for the account, as in PagerDuty.
 const PER_SCOPE_MAX: usize = 10;
 const COUNT_MAX: usize = 2_000;
+const EVENTS_MAX: usize = 100;
+const EVENT_NAME_BYTES_MAX: usize = 100;
 const HEADERS_MAX: usize = 20;
 
 /// Headers that deliveries set themselves.
@@ -100,22 +102,29 @@ impl ObjectRules for WebhookSubscription {
         errors: &mut Errors,
     ) -> Box<StoredObject> {
         errors.text("description", &self.description, TEXT_MAX);
-        errors.unless(!self.events.is_empty(), || "events cannot be empty: choose some".to_owned());
-        for event in self.events.iter().filter(|event| !is_event(event)) {
-            errors.add(format!("events: `{event}` is not one of {}", Self::all_events().join(", ")));
+        errors.unless(!self.events.is_empty(), || {
+            "events cannot be empty: choose at least one event type".to_owned()
+        });
+        errors
+            .unless(self.events.len() <= EVENTS_MAX, || format!("events: at most {EVENTS_MAX} are allowed"));
+        for event in &self.events {
+            errors.unless(event.len() <= EVENT_NAME_BYTES_MAX && is_event(event), || {
+                format!("events: `{event}` is not one of {}", Self::all_events().join(", "))
+            });
         }
         match self.scope {
             Scope::Account => {}
-            Scope::Service(id) => errors
-                .unless(state.services.contains_key(&id), || format!("filter: no service with the id {id}")),
+            Scope::Service(id) => {
+                errors.unless(state.services.contains_key(&id), || format!("filter: no service with ID {id}"))
+            }
             Scope::Team(id) => {
-                errors.unless(state.teams.contains_key(&id), || format!("filter: no team with the id {id}"));
+                errors.unless(state.teams.contains_key(&id), || format!("filter: no team with ID {id}"));
             }
         }
         let others = state.webhooks.values().filter(|it| it.scope == self.scope && it.id != id);
         errors.unless(others.count() < PER_SCOPE_MAX, || {
             format!(
-                "filter: {PER_SCOPE_MAX} webhook subscriptions have the same one already: delete some first"
+                "filter: {PER_SCOPE_MAX} webhook subscriptions already use this filter: delete some first"
             )
         });
         self.check_headers(errors);
@@ -161,19 +170,19 @@ impl WebhookSubscription {
     fn check_headers(&self, errors: &mut Errors) {
         let headers = &self.endpoint.headers;
         errors.unless(headers.len() <= HEADERS_MAX, || {
-            format!("custom_headers: there are {}, and at most {HEADERS_MAX} are allowed", headers.len())
+            format!("custom_headers: too many headers: {} (maximum {HEADERS_MAX})", headers.len())
         });
         let mut seen = BTreeSet::new();
         for (name, _) in headers {
             let folded = name.to_ascii_lowercase();
             let is_token = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(c);
             errors.unless(!name.is_empty() && name.len() <= 255 && name.chars().all(is_token), || {
-                format!("custom_headers: `{name}` is no name of a header")
+                format!("custom_headers: `{name}` is not a valid header name")
             });
             errors.unless(!OWN_HEADERS.contains(&&*folded), || {
-                format!("custom_headers: pd sets `{name}` itself")
+                format!("custom_headers: `{name}` is set by pd and cannot be overridden")
             });
-            errors.unless(seen.insert(folded), || format!("custom_headers: `{name}` is there twice"));
+            errors.unless(seen.insert(folded), || format!("custom_headers: duplicate header `{name}`"));
         }
     }
 }

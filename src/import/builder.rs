@@ -13,7 +13,7 @@ use super::layers::{DAY, Part, length};
 use crate::field::Field;
 use crate::proof::PROVED_FOR;
 use crate::routing::PastAlert;
-use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
+use crate::{ImportedOverride, Shift, SourceId, SourceSchedule, TranslatedAccount};
 
 /// Leaves room for a number in the shortest limit of names.
 const NAME_CHARS_MAX: usize = 90;
@@ -35,6 +35,7 @@ pub(crate) struct Builder {
     /// The shifts of all schedules were read until then, at least.
     pub(crate) shifts_until: Timestamp,
     pub(crate) alerts: Vec<PastAlert>,
+    pub(crate) source_ids: BTreeSet<SourceId>,
     names: BTreeSet<(Kind, String)>,
     /// In the order in which they came up.
     notes: Vec<String>,
@@ -75,6 +76,7 @@ impl Builder {
             overrides,
             shifts_until,
             alerts,
+            source_ids: BTreeSet::new(),
             names,
             notes,
             skipped,
@@ -90,9 +92,24 @@ impl Builder {
             let more = names.len().saturating_sub(UNREAD_NAMES_MAX);
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let names = Vec::from_iter(names.into_iter().take(UNREAD_NAMES_MAX)).join(", ");
-            format!("{kind} with `{path}`, which the import does not understand: {names}{more}")
+            format!("{kind} with the unsupported field `{path}`: {names}{more}")
         });
+        let mut source_ids = self.source_ids;
+        let mut add = |kind, id: &String, name: &String| {
+            source_ids.insert(SourceId { kind, name: name.clone(), id: id.clone() })
+        };
+        for (kind, names) in [(Kind::User, &self.emails), (Kind::Team, &self.teams)] {
+            for (id, name) in names {
+                add(kind, id, name);
+            }
+        }
+        for (id, schedule) in &self.schedules {
+            for name in &schedule.names {
+                add(Kind::Schedule, id, name);
+            }
+        }
         TranslatedAccount {
+            source_ids: source_ids.into_iter().collect(),
             configuration: self.file,
             overrides: self.overrides,
             skipped: self.notes.into_iter().chain(skipped).chain(unread).collect(),
@@ -145,11 +162,11 @@ impl Builder {
         mut steps: Vec<Notification>,
     ) {
         let Ok(email) = address::email(&user.email.to_lowercase()) else {
-            return self.skip(&user.name, "users without a valid e-mail address");
+            return self.skip(&user.name, "users without a valid email address");
         };
         self.emails.insert(id, email.clone());
         if !self.names.insert((Kind::User, email.clone())) {
-            return self.skip(&email, "further users with the same e-mail address, who are one user here");
+            return self.skip(&email, "users with duplicate email addresses (merged into one user)");
         }
         let mut methods: Vec<ContactMethod> = Vec::new();
         let has = |all: &[ContactMethod], kind: &str, to: &str| {
@@ -170,7 +187,10 @@ impl Builder {
         }
         steps.retain(|it| has(&methods, it.channel, &it.address));
         if !steps.iter().any(|it| it.urgency == "high" && it.channel != "email") {
-            self.skip(&email, "only e-mail pages these users; `pd user contact add` adds what wakes them");
+            self.skip(
+                &email,
+                "users who are paged only by email (add another contact method with `pd user contact add`)",
+            );
         }
         for urgency in ["high", "low"] {
             if !steps.iter().any(|it| it.urgency == urgency && it.after == 0) {
@@ -205,7 +225,7 @@ impl Builder {
 
     pub(crate) fn zone(&mut self, of: &str, zone: &str) -> String {
         address::time_zone(zone).unwrap_or_else(|_| {
-            self.skip(of, "unknown time zones, which are UTC here");
+            self.skip(of, "unknown time zones (replaced with UTC)");
             "UTC".to_owned()
         })
     }
@@ -241,7 +261,11 @@ impl Builder {
             names.push(name);
         }
         if names.len() > 1 {
-            self.skip(&head.name, "several on call in one schedule; here it is split into `NAME / 2` and so on, and policies page them all");
+            self.skip(
+                &head.name,
+                "schedules with several users on call at once (split into `NAME / 2` and so \
+                on; policies page all of them)",
+            );
         }
         caveats.iter().for_each(|why| self.skip(&head.name, why));
         self.schedules.insert(id, SourceSchedule { names, shifts, caveats });
@@ -265,19 +289,22 @@ impl Builder {
 
     /// Says that a rotation has become overrides, which end.
     pub(crate) fn skip_rotation(&mut self, schedule: &str, feature: &str) {
-        self.skip(schedule, &format!("rotations with {feature}; their shifts are overrides here and END after about 4 months, so give these schedules layers"));
+        self.skip(
+            schedule,
+            &format!(
+                "rotations with {feature} (imported as overrides that END after about 4 \
+            months; add layers to these schedules)"
+            ),
+        );
     }
 
     pub(crate) fn schedule_targets(&self, id: &str) -> Vec<Target> {
-        let target = |name: &String| Target { user: None, schedule: Some(name.clone()) };
+        let target = |name: &String| Target::schedule(name);
         self.schedule_names(id).iter().map(target).collect()
     }
 
     pub(crate) fn user_targets<'a>(&self, ids: impl IntoIterator<Item = &'a str>) -> Vec<Target> {
-        ids.into_iter()
-            .filter_map(|id| self.emails.get(id))
-            .map(|email| Target { user: Some(email.clone()), schedule: None })
-            .collect()
+        ids.into_iter().filter_map(|id| self.emails.get(id)).map(|email| Target::user(email)).collect()
     }
 
     /// Adds a policy, and returns a service without a name that pages by it. `None`: it would page nobody.
@@ -289,7 +316,7 @@ impl Builder {
     ) -> Option<Service> {
         let start = steps.iter().map(|it| it.after).min().unwrap_or_default();
         if steps.iter().any(|it| it.targets.is_empty()) {
-            self.skip(&policy.name, "steps of escalations that page nobody who is imported");
+            self.skip(&policy.name, "escalation steps whose targets were not imported");
         }
         steps.retain(|it| !it.targets.is_empty());
         steps.sort_by_key(|it| it.after);
@@ -305,12 +332,15 @@ impl Builder {
             if targets.len() > TARGETS_MAX || groups.len() > LEVELS_MAX {
                 self.skip(
                     &policy.name,
-                    &format!("targets beyond {TARGETS_MAX} of a level, or levels beyond {LEVELS_MAX}"),
+                    &format!("more than {TARGETS_MAX} targets per level, or more than {LEVELS_MAX} levels"),
                 );
                 targets.truncate(TARGETS_MAX);
             }
             if group.len() > 1 && group.iter().any(|it| it.round_robin) {
-                self.skip(&policy.name, "round robin beside other steps; here all are paged");
+                self.skip(
+                    &policy.name,
+                    "round-robin steps that run alongside other steps (pd pages all targets)",
+                );
             }
             let wait = groups.get(index + 1).map_or(last_wait, |next| next[0].after - group[0].after);
             let delay = length(if wait == 0 { LAST_WAIT } else { wait.min(7 * DAY) });
@@ -322,7 +352,7 @@ impl Builder {
             });
         }
         if policy.levels.is_empty() {
-            self.skip(&policy.name, "escalations that page nobody; here their alerts page an administrator");
+            self.skip(&policy.name, "escalations that page nobody (their alerts page an admin)");
             return None;
         }
         policy.name = self.unique_name(Kind::Policy, &policy.name);
@@ -342,8 +372,7 @@ impl Builder {
                 self.file.users.iter().flatten().min_by_key(|it| {
                     (it.role.as_deref() != Some("owner"), it.role.as_deref() != Some("admin"))
                 });
-            let targets =
-                first.map(|it| Target { user: Some(it.email.clone()), schedule: None }).into_iter().collect();
+            let targets = first.map(|it| Target::user(&it.email)).into_iter().collect();
             self.spare = self.policy(
                 Policy { name: "Not routed".to_owned(), ..Policy::default() },
                 vec![Step { after: 0, targets, round_robin: false }],

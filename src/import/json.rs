@@ -1,6 +1,7 @@
 //! Reads the JSON of all sources. A field that is missing or of another type is empty: an import takes what it can.
 
 use pd_base::time::Timestamp;
+pub(crate) use pd_domain::expression::pcl::literal;
 use serde_json::Value;
 
 pub(crate) fn time(value: &Value) -> Option<Timestamp> {
@@ -14,11 +15,6 @@ pub(crate) fn number(value: &Value) -> u64 {
 /// A text that is not blank, without the spaces around it.
 pub(crate) fn given(value: &Value) -> Option<String> {
     Some(text(value).trim().to_owned()).filter(|it| !it.is_empty())
-}
-
-/// A text in the condition of an event rule.
-pub(crate) fn literal(text: &str) -> String {
-    Value::from(text).to_string()
 }
 
 /// A text; empty if it is none.

@@ -15,8 +15,10 @@ pub mod proof;
 pub mod rehearsal;
 mod routes;
 pub mod routing;
+pub mod spreadsheet;
 pub mod terraform;
 
+use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_wire::configuration::Configuration;
 use serde_json::Value;
@@ -32,6 +34,16 @@ pub struct TranslatedAccount {
     /// The shifts of all `schedules` were read until then, at least.
     pub shifts_until: Timestamp,
     pub alerts: Vec<routing::PastAlert>,
+    pub source_ids: Vec<SourceId>,
+}
+
+/// The ID that an imported object has at the source.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct SourceId {
+    pub kind: Kind,
+    /// Its name after the import; for a user, the email address.
+    pub name: String,
+    pub id: String,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -63,11 +63,11 @@ pub fn differences(
     for it in &mut found {
         let covers = |cover: &Shift| cover.start < it.time.end && it.time.start < cover.end;
         it.cause = if let Some(missing) = it.there.iter().find(|user| !is_user(user)) {
-            Some(format!("{missing} is no user here"))
+            Some(format!("{missing} is not a pd user"))
         } else if here.other_overrides.iter().any(covers) {
-            Some("an override exists only here".to_owned())
+            Some("an override exists only in pd".to_owned())
         } else {
-            (!source.caveats.is_empty()).then(|| format!("not carried over: {}", source.caveats.join("; ")))
+            (!source.caveats.is_empty()).then(|| format!("not imported: {}", source.caveats.join("; ")))
         };
     }
     found
@@ -108,8 +108,8 @@ mod tests {
         assert_eq!(
             found,
             [
-                (10, 20, Some("gone is no user here")),
-                (20, 30, Some("an override exists only here")),
+                (10, 20, Some("gone is not a pd user")),
+                (20, 30, Some("an override exists only in pd")),
                 (39, 40, None)
             ]
         );

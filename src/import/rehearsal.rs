@@ -29,9 +29,7 @@ impl Rehearsal {
     pub fn settle(account: &mut TranslatedAccount, now: Timestamp) -> Option<Self> {
         let settled = Self::new(account, now)
             .and_then(|first| if first.mend(account) { Self::new(account, now) } else { Ok(first) });
-        settled
-            .map_err(|error| account.skipped.push(format!("nothing could be tried in advance: {error}")))
-            .ok()
+        settled.map_err(|error| account.skipped.push(format!("could not simulate the import: {error}"))).ok()
     }
 
     fn new(account: &TranslatedAccount, now: Timestamp) -> Result<Self, String> {
@@ -103,11 +101,12 @@ impl Rehearsal {
         account.schedules = sources;
         let end = account.shifts_until.to_iso();
         let lines = [
-            (&patched, "turns that differ from the layers at times; these are overrides here".to_owned()),
+            (&patched, "shifts that occasionally differ from the layers (imported as overrides)".to_owned()),
             (
                 &replaced,
                 format!(
-                    "layers that disagree with the shifts that were read; these are overrides here and END about {end}, so give these schedules layers"
+                    "layers that do not match the source's shifts (the shifts are imported as overrides that END \
+                     around {end}; add layers to these schedules)"
                 ),
             ),
         ];
@@ -181,11 +180,12 @@ fn add_part(account: &mut TranslatedAccount, first: &str) -> String {
                 continue;
             }
             if level.targets.len() < TARGETS_MAX {
-                level.targets.push(Target { user: None, schedule: Some(name.clone()) });
+                level.targets.push(Target::schedule(&name));
             } else {
-                account
-                    .skipped
-                    .push(format!("policy `{}`: `{name}`, for which a level has no room", policy.name));
+                account.skipped.push(format!(
+                    "policy `{}`: cannot add schedule `{name}` because the level has too many targets",
+                    policy.name
+                ));
             }
         }
     }

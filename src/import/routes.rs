@@ -9,7 +9,8 @@ use crate::builder::Builder;
 use crate::json::literal;
 
 pub(crate) const RULES_MAX: usize = 200;
-pub(crate) const UNSURE: &str = "suppression, delays and automatic closing after something that is left out; here these alerts page at once";
+pub(crate) const UNSURE: &str = "suppression, delays and auto-close that follow a skipped rule or step (pd pages \
+    immediately for these alerts)";
 
 /// A route of the source. Its service has no name yet; `None`: it pages nobody.
 pub(crate) struct Route {
@@ -43,8 +44,8 @@ impl Builder {
             let when = match when.and_then(|when| self.checked_global(when)) {
                 Ok(when) => when,
                 Err(why) => {
-                    let then = "their alerts take the next route, or page an administrator";
-                    self.skip(&title, &format!("routes with {why}; {then}"));
+                    let then = "their alerts take the next route, or page an admin";
+                    self.skip(&title, &format!("routes with {why} ({then})"));
                     before = Before::Unsure;
                     continue;
                 }
@@ -80,7 +81,7 @@ impl Builder {
     /// The condition, if another global rule can have it.
     pub(crate) fn checked_global(&self, when: String) -> Result<String, &'static str> {
         if self.file.event_rules.as_ref().is_some_and(|all| all.len() >= RULES_MAX) {
-            return Err("no room among the global event rules");
+            return Err("no room left under the global event rule limit");
         }
         checked(when)
     }

@@ -10,7 +10,7 @@ use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;
 use pd_domain::id::UserId;
 use pd_domain::incident::{HoldReason, Incident};
-use pd_domain::policy::Target;
+use pd_domain::policy::DirectTarget;
 use pd_domain::user::Urgency;
 use pd_senders::opsgenie::responders::Directory;
 use pd_senders::{Translator, opsgenie};
@@ -127,12 +127,15 @@ fn first_users(sandbox: &Sandbox, incident: &Incident) -> BTreeSet<UserId> {
     let assigned = incident.assignments.iter().map(|it| it.user);
     let mut users: BTreeSet<_> = assigned.chain(incident.responders.iter().map(|it| it.user)).collect();
     let policy = sandbox.state.policies.get(&incident.policy).filter(|_| !incident.escalation.by_hand);
-    for target in policy.and_then(|policy| policy.rules.first()).into_iter().flat_map(|level| &level.targets)
+    for target in policy
+        .and_then(|policy| policy.rules.first())
+        .into_iter()
+        .flat_map(|level| sandbox.state.direct_targets(level))
     {
         match target {
-            Target::User(user) => _ = users.insert(*user),
-            Target::Schedule(id) => {
-                let Some(schedule) = sandbox.state.schedules.get(id) else { continue };
+            DirectTarget::User(user) => _ = users.insert(user),
+            DirectTarget::Schedule(id) => {
+                let Some(schedule) = sandbox.state.schedules.get(&id) else { continue };
                 users.extend(schedule.layers.iter().flat_map(|layer| &layer.users));
                 users.extend(schedule.overrides.iter().map(|entry| entry.user));
             }

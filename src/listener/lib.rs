@@ -42,10 +42,8 @@ use crate::http_bodies::{
     ConnectionHandle, MonitoredStream, RequestBody, ResponseBody, RunningRequest, UnreadBody, lock,
 };
 
-/// The largest head of a request.
-const HEAD_BYTES: usize = 16 << 10;
-/// Buffer of a connection; an idle one takes about as much memory.
-const BUFFER_BYTES: usize = 16 << 10;
+/// The largest head of a request. Browsers also send the cookies of other sites on the same domain.
+const HEAD_BYTES: usize = 64 << 10;
 /// Streams that one HTTP/2 connection may have open.
 const STREAMS: u32 = 256;
 /// Interval of the pings that show whether the client of an HTTP/2 connection is still there.
@@ -69,7 +67,7 @@ const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Bytes that are read of a refused request: some clients look for a response only when they have sent everything.
 const REFUSED_BYTES: usize = 1 << 20;
 /// The refusal, in the formats of both APIs.
-const REFUSAL: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["all connections that this server takes are busy"],"error":{"message":"Service Unavailable","code":2000,"errors":["all connections that this server takes are busy; please retry later"]}}"#;
+const REFUSAL: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["the server has reached its connection limit"],"error":{"message":"Service Unavailable","code":2000,"errors":["the server has reached its connection limit; please retry later"]}}"#;
 
 pub struct Socket {
     pub listener: TcpListener,
@@ -116,8 +114,8 @@ impl ConnectionCounts {
             refused > 0 && now.as_secs().saturating_sub(self.refused_at.load(Relaxed)) < HINT_SECONDS;
         lately.then(|| {
             format!(
-                "all {most} connections were busy, and clients were refused ({refused} so far): check who they are, or raise \
-                 [limits] connections"
+                "all {most} connections were in use and clients were rejected ({refused} so far): check \
+                 which clients are connecting, or raise [limits] connections"
             )
         })
     }
@@ -210,7 +208,7 @@ impl Listener {
         lock(&table).close_all(self.clock.monotonic());
         tasks.close();
         if within(&*self.clock, DRAIN, tasks.wait()).await.is_none() {
-            tracing::warn!("some connections did not end in time, and are closed");
+            tracing::warn!("closing connections that did not drain in time");
             lock(&table).abort_all();
         }
     }
@@ -241,14 +239,14 @@ fn http() -> Http {
     http.http1()
         // A client that closes its side after a request still waits for the response.
         .half_close(true)
-        .max_buf_size(BUFFER_BYTES.max(HEAD_BYTES))
+        .max_buf_size(HEAD_BYTES)
         .header_read_timeout(None)
         .keep_alive(true);
     http.http2()
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_EVERY)
         .max_concurrent_streams(STREAMS)
-        .max_header_list_size(16 << 10);
+        .max_header_list_size(HEAD_BYTES as u32);
     http
 }
 
@@ -268,17 +266,17 @@ async fn serve(
         let stream = tokio::select! {
             biased;
             stream = tls.accept(stream) => stream?,
-            () = end.graceful.cancelled() => return Err("the TLS handshake took too long".into()),
+            () = end.graceful.cancelled() => return Err("the TLS handshake timed out".into()),
         };
         serve_http(&http, stream, peer, &site, &entry, &end).await
     };
     let served = tokio::select! {
         biased;
         served = serving => served,
-        () = end.immediate.cancelled() => Err("it did not end in time".into()),
+        () = end.immediate.cancelled() => Err("the connection did not drain in time".into()),
     };
     if let Err(error) = served {
-        tracing::debug!(%error, "a connection ended");
+        tracing::debug!(%error, "connection closed");
     }
 }
 

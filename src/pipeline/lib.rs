@@ -3,8 +3,9 @@
 //! It knows no provider, no sender's format but Events v2, and no REST. It uses stores through their traits.
 //!
 //! Reading order: [`door`] and [`ingest`]; [`stage`], the loop in which [`incidents`] and [`notify`] run, which do not
-//! know each other; [`purge`] with [`pacer`]; [`overload`]; [`self_monitor`] and [`drill`].
+//! know each other; [`purge`] with [`pacer`]; [`overload`]; [`buffer`] with [`outage`]; [`self_monitor`] and [`drill`].
 
+pub mod buffer;
 pub mod compiled;
 pub mod door;
 pub mod drill;
@@ -12,6 +13,7 @@ pub mod incidents;
 pub mod ingest;
 pub mod keyring;
 pub mod notify;
+pub mod outage;
 pub mod overload;
 pub mod pacer;
 pub mod purge;

@@ -71,7 +71,7 @@ impl Settings {
 /// Why a round ended early.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("the process ends")]
+    #[error("the process is shutting down")]
     Stopped,
     #[error("step timed out after {} s", .0.as_secs())]
     Timeout(Duration),
@@ -209,7 +209,7 @@ impl Pacer {
                 Ok(Ok(())) => None,
                 Ok(Err(Error::Stopped)) => return,
                 Ok(Err(error)) => Some(error.to_string()),
-                Err(_) => Some("it panicked".to_owned()),
+                Err(_) => Some("the job panicked".to_owned()),
             };
             failures = failure.as_ref().map_or(0, |_| (failures + 1).min(FAILURES_COUNTED));
             wait = if self.settings.spread {
@@ -222,7 +222,7 @@ impl Pacer {
                 wait = due.saturating_sub(self.clock.monotonic());
             }
             if let Some(failure) = &failure {
-                tracing::warn!(job = job.name(), failure, "a round of a job failed; it will be retried");
+                tracing::warn!(job = job.name(), failure, "background job failed; will retry");
             }
             pace.modify(|status| {
                 status.rounds += u64::from(failure.is_none());

@@ -64,12 +64,10 @@ pub(super) fn forget_truncated(body: &mut Value) {
 /// Why one of the two helper alerts of kube-prometheus means nothing here.
 fn no_alarm(alert: &Value) -> Option<&'static str> {
     match alert["labels"]["alertname"].as_str().filter(|_| alert["labels"]["severity"] == "none")? {
-        "Watchdog" => {
-            Some("it always fires: send it to the URL of `pd heartbeat create`, to be paged when it stops")
-        }
-        "InfoInhibitor" => {
-            Some("it only inhibits other alerts: route it to a receiver without any notification")
-        }
+        "Watchdog" => Some(
+            "this alert always fires: send it to a URL from `pd heartbeat create` to get paged when it stops",
+        ),
+        "InfoInhibitor" => Some("this alert only inhibits other alerts: route it to a null receiver"),
         _ => None,
     }
 }

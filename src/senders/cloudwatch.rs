@@ -69,7 +69,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         return alarm(body);
     }
     if body["Type"] != "Notification" {
-        let why = format!("a {} of SNS", text(&body["Type"]));
+        let why = format!("an SNS {} message", text(&body["Type"]));
         return Some(Translation::ignored(why).about(text(&body["TopicArn"])));
     }
     let message = parse_any(text(&body["Message"]).as_bytes(), None);

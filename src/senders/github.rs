@@ -33,7 +33,9 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     } else if body["action"] == "published" && body["release"].is_object() {
         changed(format!("released {}", text(&body["release"]["tag_name"])), &body["release"]["html_url"])
     } else {
-        Translation::ignored("no finished workflow, deployment, release, or push to the default branch")
+        Translation::ignored(
+            "not a completed workflow run, deployment, release, or push to the default branch",
+        )
     };
     Some(translation.about(about.trim()))
 }
@@ -50,7 +52,7 @@ fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
     }
     let conclusion = text(&run["conclusion"]);
     if !matches!(&*conclusion, "success" | "failure" | "timed_out" | "startup_failure") {
-        return Translation::ignored(format!("the workflow ended as `{conclusion}`"));
+        return Translation::ignored(format!("the workflow concluded with `{conclusion}`"));
     }
     // The next run that succeeds resolves it.
     let key = format!("{repository}/workflow/{}", text(&run["workflow_id"]));

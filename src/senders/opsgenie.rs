@@ -42,7 +42,7 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
     let mut notes = Vec::new();
     if !named.unknown.is_empty() {
         notes.push(note(&format!(
-            "Not paged, because unknown here or with nobody on call: {}",
+            "Responders not paged (not found or nobody on call): {}",
             named.unknown.join(", ")
         )));
     }
@@ -62,7 +62,7 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
     let given = text(&body["priority"]);
     let priority = state.account.as_ref().and_then(|account| {
         priority(account.id_key, &given).or_else(|| {
-            let taken = || note(&format!("The priority `{given}` was taken as {DEFAULT_PRIORITY}"));
+            let taken = || note(&format!("Unknown priority `{given}` was treated as {DEFAULT_PRIORITY}"));
             notes.extend((!given.is_empty()).then(taken));
             priority(account.id_key, DEFAULT_PRIORITY)
         })

@@ -61,10 +61,10 @@ pub(crate) fn nagios(form: &Value) -> Result<NewEvent, String> {
     // Without a type, only the state tells.
     let action = if kind.is_empty() { Some(EventAction::Trigger) } else { lenient::action(&kind) };
     if kind.starts_with("FLAPPING") || kind.starts_with("DOWNTIME") {
-        return Err(format!("{status}; this is neither a problem nor its end"));
+        return Err(format!("{status}; not a problem or recovery notification"));
     }
     if matches!(&*state, "OK" | "UP") && matches!(action, None | Some(EventAction::Trigger)) {
-        return Err(format!("{status}, which is no problem"));
+        return Err(format!("{status}, which is not a problem state"));
     }
     let (summary, key) = match action {
         Some(_) => (format!("{status}: {output}"), key),

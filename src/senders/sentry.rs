@@ -1,4 +1,4 @@
-//! Webhooks of Sentry's internal integrations: issue alerts, metric alerts, and changes of issues.
+//! Webhooks of Sentry's internal integrations: issue, metric and activity alerts, and changes of issues.
 
 use pd_pipeline::door::lenient;
 use serde_json::Value;
@@ -26,10 +26,12 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     let Some(issue) = issue.filter(|_| matches!(action, "triggered" | "resolved" | "ignored" | "archived"))
     else {
         let about = issue.map(|it| text(&it["title"])).unwrap_or_default();
-        return Some(Translation::ignored(format!("`{action}` comes from no alert rule")).about(about));
+        return Some(Translation::ignored(format!("`{action}` was not sent by an alert rule")).about(about));
     };
     let mut details = pick(issue, &["message", "release", "tags"]);
     details.extend(pick(data, &["triggered_rule"]));
+    // An activity alert's action is always `triggered`, even if the activity is that the issue was resolved.
+    let is_resolved = action != "triggered" || text(&data["activity"]["type"]).starts_with("status_resolved");
     let key = format!("issue/{}", first_text([&issue["issue_id"], &issue["id"]]));
     Some(Translation::of([NewEvent {
         summary: text(&issue["title"]),
@@ -39,6 +41,6 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         timestamp: text(&issue["datetime"]),
         details,
         links: links([("Issue", &issue["web_url"])]),
-        ..NewEvent::of_state(CLIENT, action != "triggered", key)
+        ..NewEvent::of_state(CLIENT, is_resolved, key)
     }]))
 }

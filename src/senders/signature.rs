@@ -21,18 +21,20 @@ pub(crate) fn check(
     now: Timestamp,
 ) -> Result<(), &'static str> {
     let header = |name: &str| headers.get(name)?.to_str().ok().map(str::trim);
-    let given =
-        HEADERS.into_iter().find_map(header).ok_or("it is not signed: enter the secret in the sender")?;
+    let given = HEADERS
+        .into_iter()
+        .find_map(header)
+        .ok_or("the request is not signed: configure the secret in the alert source")?;
     let given =
         HEXLOWER_PERMISSIVE.decode(given.trim_start_matches("sha256=").as_bytes()).unwrap_or_default();
     let time = header(TIME_HEADER);
     let signed = [time.map(|time| format!("{time}:")).unwrap_or_default().as_bytes(), body].concat();
     verify(&Key::new(HMAC_SHA256, secret), &signed, &given)
-        .map_err(|_| "its signature is wrong: give the sender and the integration the same secret")?;
+        .map_err(|_| "invalid signature: the alert source and the integration must use the same secret")?;
     let at =
         time.map(|time| Timestamp::from_millis(i64::from(time.parse::<u32>().unwrap_or_default()) * 1000));
     if at.is_some_and(|at| now.since(at).max(at.since(now)) > AGE_MAX) {
-        return Err("the time of its signature is more than 5 minutes off: check the sender's clock");
+        return Err("the signature timestamp is off by more than 5 minutes: check the alert source's clock");
     }
     Ok(())
 }

@@ -50,7 +50,7 @@ fn one_alert_stands_for_the_rest_and_ends_with_its_group() {
         assert!(
             ended.events.len() >= began.events.len() && ended.events.iter().all(|it| it.action == Resolve)
         );
-        assert!(ended.ignored.unwrap().contains("too many at once"));
+        assert!(ended.ignored.unwrap().contains("too many events in one request"));
     }
 }
 

@@ -112,7 +112,7 @@ impl Templates {
             budget.read += group_bytes + bytes_at(item, &self.event_paths);
             match self.event(item, &whole.with_event(item)) {
                 Some(event) => translation.push(event),
-                None => translation.ignore(&finish(usual(item)).summary, "`ignore_if` holds"),
+                None => translation.ignore(&finish(usual(item)).summary, "`ignore_if` matched"),
             }
         }
         if all.is_empty() { translation.or_ignored() } else { translation }

@@ -117,6 +117,17 @@ fn what_is_no_alarm_is_ignored() {
 }
 
 #[test]
+fn a_sentry_activity_alert_about_a_resolution_resolves() {
+    let alert = json!({"action": "triggered", "installation": {"uuid": "u"}, "data": {
+        "issue": {"id": "90210", "title": "KeyError: basket"},
+        "activity": {"type": "status_resolved", "details": {}},
+    }});
+    let events = translate("sentry", &alert.to_string()).events;
+    let found: Vec<_> = events.iter().map(|event| (event.action, event.key.as_str())).collect();
+    assert_eq!(found, [(Resolve, "issue/90210")]);
+}
+
+#[test]
 fn any_body_is_an_alarm() {
     for (body, expected) in [
         (

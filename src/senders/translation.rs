@@ -73,7 +73,7 @@ impl Translation {
     /// So that a request without any event can be found, too.
     pub(super) fn or_ignored(mut self) -> Self {
         if self.events.is_empty() {
-            self.ignored.get_or_insert_with(|| "it has no alert that counts".to_owned());
+            self.ignored.get_or_insert_with(|| "the payload has no actionable alerts".to_owned());
         }
         self
     }
@@ -117,14 +117,15 @@ impl Translation {
         if others > 0 {
             self.ignore(
                 &format!("{others} more"),
-                "too many at once: if their alerts are open, resolve them by hand",
+                "too many events in one request: if their alerts are still open, resolve them manually",
             );
         }
         let key = format!("left out: {}", group.as_ref().map_or("too many alerts", |it| &it.key));
         let order = group.as_ref().and_then(|it| it.order);
         let stand_in = if triggers > 0 {
-            let summary =
-                format!("{triggers} more alerts from {client} did not fit into one request: look there");
+            let summary = format!(
+                "{triggers} more alerts from {client} exceeded the per-request limit: check the alert source"
+            );
             let event =
                 NewEvent { summary, severity: worst, ..NewEvent::new(client, EventAction::Trigger, key) };
             Some(event.ordered(order).updating_title())

@@ -34,7 +34,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         severity: Some(Severity::Critical),
         class: text(&monitor["type"]),
         details: pick(monitor, &["description", "port"]),
-        links: links([("Monitored address", &url.map(String::from).into())]),
+        links: links([("Monitored URL", &url.map(String::from).into())]),
         ..NewEvent::of_state(CLIENT, status == "1", format!("monitor/{}", text(&monitor["id"])))
     }
     .ordered(Timestamp::parse(&text(&check["time"])).map(SenderOrder::Changed))]))

@@ -30,7 +30,7 @@ var event = JSON.parse(value), url = event.url, request = new HttpRequest();
 delete event.url;
 request.addHeader('Content-Type: application/json');
 var answer = request.post(url, JSON.stringify(event));
-if (request.getStatus() !== 202) throw 'pd answered ' + request.getStatus() + ': ' + answer;
+if (request.getStatus() !== 202) throw 'pd returned ' + request.getStatus() + ': ' + answer;
 return 'OK';";
 
 pub(super) fn translate(body: &Value) -> Option<Translation> {
@@ -48,7 +48,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         // A comment must not open again what somebody has resolved here.
         (_, "1", _) => {
             return Some(
-                Translation::ignored("an update that acknowledges nothing").about(field("event_name")),
+                Translation::ignored("the update is not an acknowledgment").about(field("event_name")),
             );
         }
         _ => EventAction::Trigger,

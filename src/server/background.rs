@@ -68,7 +68,7 @@ async fn run_last_job(deps: &purge::Deps<Incidents, Notify>) {
     let mut job = compiled::last_job(deps);
     let mut pace = unpaced.pace(job.name());
     if let Some(Err(error)) = within(&*deps.world.clock, LAST_JOB_MAX, job.round(&mut pace)).await {
-        tracing::warn!(%error, "no last snapshot: the next start takes longer");
+        tracing::warn!(%error, "cannot write the final snapshot; the next startup will be slower");
     }
 }
 
@@ -78,14 +78,11 @@ pub(super) fn start_watchdog(watchdogs: Vec<Watchdog>, world: &ProcessEnv) {
     let watch = move || loop {
         std::thread::sleep(Duration::from_secs(1));
         if watchdogs.iter().any(|watchdog| watchdog.running(clock.monotonic()) > DECIDE_MAX) {
-            tracing::error!(
-                "deciding one batch takes more than {} s: the process ends",
-                DECIDE_MAX.as_secs()
-            );
+            tracing::error!("processing a batch took more than {} s; exiting", DECIDE_MAX.as_secs());
             std::process::abort();
         }
     };
     if let Err(error) = std::thread::Builder::new().name("pd-watchdog".to_owned()).spawn(watch) {
-        tracing::error!(%error, "cannot start the watchdog over the rules");
+        tracing::error!(%error, "cannot start the rule evaluation watchdog");
     }
 }

@@ -82,7 +82,7 @@ impl BackupJob {
                 let made = tokio::task::spawn_blocking(move || place.add(&installation, now, keep)).await;
                 match made.unwrap_or_else(|error| Err(error.to_string())) {
                     Ok(path) => {
-                        tracing::info!(path = %path.display(), "backup made and checked");
+                        tracing::info!(path = %path.display(), "backup created and verified");
                         backups = Backups { latest_at: Some(now), ..Backups::default() };
                         backoff.reset();
                     }
@@ -94,9 +94,22 @@ impl BackupJob {
                 }
                 publish(&backups);
             }
+            // The directory may be on a network file system that hangs.
+            let dir = settings.dir.clone();
+            let disk_free = tokio::task::spawn_blocking(move || free_space(&dir)).await.unwrap_or_default();
+            if disk_free != backups.disk_free {
+                backups.disk_free = disk_free;
+                publish(&backups);
+            }
             self.clock.sleep(CHECK_EVERY).await;
         }
     }
+}
+
+/// The directory does not exist before the first backup.
+fn free_space(dir: &Path) -> Option<u64> {
+    let file_system = dir.join("backup").ancestors().find_map(|path| disk::FileSystem::of(path).ok())?;
+    Some(file_system.free_bytes)
 }
 
 /// The latest moment, up to now, at which the clocks of the zone showed this time.

@@ -13,6 +13,7 @@ use pd_base::config::{
 use pd_base::encoding;
 use pd_base::time::parse_time_of_day;
 use pd_base::zone::Zone;
+use pd_pipeline::buffer;
 use url::Url;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -48,12 +49,14 @@ pub struct Config {
     pub retention: Retention,
     pub limits: Limits,
     pub watch: Watch,
+    /// The outage buffer.
+    pub buffer: buffer::Settings,
     /// `None`: the server makes no backups.
     pub backup: Option<Backup>,
     /// Whether users who are on call together see each other's contact data.
     pub on_call_contacts: bool,
     /// The identity provider.
-    pub oidc: Option<pd_api::sign_in::oidc::Settings>,
+    pub oidc: Option<pd_app::oidc::Settings>,
 }
 
 /// Mail that comes in.
@@ -199,12 +202,13 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let retention = retention(&mut top.section("retention"));
     let limits = limits(&mut top.section("limits"));
     let watch = watch(&mut top.section("watch"), deliver.email.is_some());
+    let buffer = outage_buffer(&mut top.section("buffer"), &store);
     let backup = backup(&mut top.section("backup"));
     let listen = listen.unwrap_or(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), DEFAULT_PORT));
     let mut privacy = top.section("privacy");
     let on_call_contacts = privacy.boolean("on_call_contacts").unwrap_or(false);
     privacy.finish();
-    let oidc = pd_api::sign_in::oidc::Settings::read(&mut top.section("oidc"), public_url.as_ref());
+    let oidc = pd_app::oidc::Settings::read(&mut top.section("oidc"), public_url.as_ref());
     Config {
         listen,
         public_url,
@@ -222,6 +226,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         retention,
         limits,
         watch,
+        buffer,
         backup,
         on_call_contacts,
         oidc,
@@ -242,8 +247,8 @@ fn tls(
     section.finish();
     let Some(directory) = directory else {
         if section.is_present() && !section.has("acme") && !(section.has("cert") && section.has("key")) {
-            let hint = "expected both `cert` and `key`, the paths of PEM files, or `acme`";
-            section.report_key("cert", "[tls] is not complete", hint);
+            let hint = "set `cert` and `key` to the paths of PEM files, or set `acme`";
+            section.report_key("cert", "[tls] is incomplete", hint);
         }
         if section.has("acme") {
             section.require_both("cert", "key");
@@ -252,13 +257,17 @@ fn tls(
         return (files, None, address);
     };
     if section.has("cert") || section.has("key") {
-        section.report_key("acme", "[tls] has both `acme` and files", "remove `acme`, or `cert` and `key`");
+        section.report_key(
+            "acme",
+            "[tls] sets both `acme` and certificate files",
+            "remove either `acme`, or `cert` and `key`",
+        );
     }
     let public_url = public_url.filter(|url| url.scheme() == "https");
     let Some((domain, port)) = public_url.and_then(|url| url.domain().zip(url.port_or_known_default()))
     else {
-        let hint = "expected `public_url` with https and a name, such as \"https://pd.example.com\"";
-        section.report_key("acme", "`acme` has no name to get a certificate for", hint);
+        let hint = "set `public_url` to an https URL with a hostname, such as \"https://pd.example.com\"";
+        section.report_key("acme", "`acme` requires a hostname for the certificate", hint);
         return (None, None, None);
     };
     let address = address.unwrap_or(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port));
@@ -298,7 +307,7 @@ fn retention(section: &mut Section<'_, '_>) -> Retention {
     };
     section.finish();
     if retention.archive < retention.incidents {
-        let hint = "an archived incident would be expired at once: make `archive` the longer one";
+        let hint = "archived incidents would expire immediately: make `archive` longer than `incidents`";
         section.report_key("archive", "`archive` is shorter than `incidents`", hint);
     }
     retention
@@ -336,10 +345,29 @@ fn watch(section: &mut Section<'_, '_>, email: bool) -> Watch {
     };
     section.finish();
     if section.has("contact_email") && !email {
-        let hint = "expected [deliver.email] with `relays` and `from`";
-        section.report_key("contact_email", "`contact_email` needs a relay for e-mail", hint);
+        let hint = "add [deliver.email] with `relays` and `from`";
+        section.report_key("contact_email", "`contact_email` requires an SMTP relay", hint);
     }
     watch
+}
+
+fn outage_buffer(section: &mut Section<'_, '_>, stores: &Stores) -> buffer::Settings {
+    let page_after = |text: &str| within(text, Duration::from_secs(1), Duration::from_secs(600), "1s to 10m");
+    let settings = buffer::Settings {
+        is_enabled: section.boolean("enabled").unwrap_or(false),
+        bytes_max: section.text("size", at_least_a_megabyte).unwrap_or(256 << 20),
+        page_after: section.text("page_after", page_after).unwrap_or(Duration::from_secs(10)),
+    };
+    section.finish();
+    if settings.is_enabled && !stores.are_shared() {
+        let hint =
+            "SQLite is already on this server's disk: remove [buffer], or configure a database in [store]";
+        section.report_key("enabled", "the outage buffer requires PostgreSQL or Cassandra", hint);
+    }
+    if section.is_present() && !section.has("enabled") {
+        section.report_key("enabled", "[buffer] is missing `enabled`", "add `enabled = true`");
+    }
+    settings
 }
 
 fn backup(section: &mut Section<'_, '_>) -> Option<Backup> {
@@ -351,7 +379,7 @@ fn backup(section: &mut Section<'_, '_>) -> Option<Backup> {
     let keep = section.integer("keep", 1..=10_000).and_then(|keep| usize::try_from(keep).ok()).unwrap_or(7);
     section.finish();
     if section.is_present() && !section.has("dir") {
-        section.report_key("dir", "[backup] has no `dir`", "expected the directory for the backups");
+        section.report_key("dir", "[backup] is missing `dir`", "set `dir` to the backup directory");
     }
     let time_zone = time_zone.unwrap_or_else(|| Zone::from(jiff::tz::TimeZone::system()));
     Some(Backup { dir: dir?, at, time_zone, keep })
@@ -370,7 +398,7 @@ fn listen(text: &str) -> Result<SocketAddr, String> {
 }
 
 fn link(text: &str) -> Result<Url, String> {
-    const EXPECTED: &str = "expected what links begin with, such as \"https://pd.example.com\"";
+    const EXPECTED: &str = "expected a base URL, such as \"https://pd.example.com\"";
     let url = url(text, EXPECTED)?;
     let plain = url.query().is_none() && url.fragment().is_none() && url.username().is_empty();
     if plain { Ok(url) } else { Err(EXPECTED.to_owned()) }
@@ -385,7 +413,7 @@ fn node(text: &str) -> Result<String, String> {
 
 /// Commands run in any directory.
 fn absolute_path(text: &str) -> Result<PathBuf, String> {
-    let expected = || "expected a path that begins with `/`".to_owned();
+    let expected = || "expected a path that starts with `/`".to_owned();
     path(text).ok().filter(|path| path.is_absolute()).ok_or_else(expected)
 }
 
@@ -406,6 +434,6 @@ fn at_least_a_megabyte(text: &str) -> Result<u64, String> {
     if bytes >= 1 << 20 {
         Ok(bytes)
     } else {
-        Err("expected at least 1MiB: one entry can be as large".to_owned())
+        Err("expected at least 1MiB, the maximum size of one entry".to_owned())
     }
 }

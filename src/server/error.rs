@@ -38,21 +38,21 @@ pub enum Error {
     Channel(#[from] pd_channels::Error),
     #[error("cannot create the HTTP client for self-monitoring: {0}")]
     SelfMonitor(String),
-    #[error("cannot record that a backup was restored: nothing is sent until that works")]
+    #[error("cannot record that a backup was restored")]
     Restored,
     #[error(transparent)]
     Halted(pd_store::postgres::Halt),
     #[error(transparent)]
     Bootstrap(#[from] bootstrap::Error),
-    #[error("cannot take mail on {address}: {reason}")]
+    #[error("cannot listen for email on {address}: {reason}")]
     ListenForMail { address: SocketAddr, reason: io::Error },
-    #[error("cannot take calls: {0}")]
+    #[error("cannot accept incoming calls: {0}")]
     Calls(String),
     #[error("cannot use [oidc]: {0}")]
     Oidc(String),
     #[error("cannot make HTTPS requests: this machine has no root certificates")]
     NoRootCertificates,
-    #[error("systemd has passed a socket on {0}, and no configured address has its port")]
+    #[error("systemd passed a socket for {0}, but no configured address uses that port")]
     UnwantedSocket(SocketAddr),
 }
 
@@ -77,27 +77,27 @@ impl Error {
             Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
             Self::NewerFormat(_) | Self::Oidc(_) | Self::Calls(_) => None,
             Self::BackupDir { .. } => {
-                Some("create it for the server's user, or change `dir` in [backup]".to_owned())
+                Some("create it and make it writable by the server's user, or change `dir` in [backup]".to_owned())
             }
-            Self::Halted(_) => Some("start it again, unless a supervisor does".to_owned()),
+            Self::Halted(_) => Some("restart the server, unless a supervisor does so automatically".to_owned()),
             Self::UnwantedSocket(_) => {
-                Some("give `ListenStream` in the socket's unit the port of `listen`".to_owned())
+                Some("set `ListenStream` in the socket unit to the same port as `listen`".to_owned())
             }
             Self::NoRootCertificates => Some(
-                "install the package `ca-certificates`, or set SSL_CERT_FILE to a file with them".to_owned(),
+                "install the `ca-certificates` package, or set SSL_CERT_FILE to a CA bundle".to_owned(),
             ),
             Self::Listen { reason, .. } if reason.kind() == io::ErrorKind::AddrInUse => Some(
-                "another process listens there; choose another address with --listen, such as 127.0.0.1:0"
+                "another process is using that address; choose a different one with --listen, such as 127.0.0.1:0"
                     .into(),
             ),
             Self::Listen { reason, .. } if reason.kind() == io::ErrorKind::PermissionDenied => Some(
-                "a port below 1024 needs the capability CAP_NET_BIND_SERVICE; or choose a higher one".into(),
+                "ports below 1024 require CAP_NET_BIND_SERVICE; grant it, or choose a higher port".into(),
             ),
             Self::DataDir(data_dir::Error::InUse { .. }) => {
                 Some("only one process can use a data directory; choose another with --data".into())
             }
             Self::Stage(stage::Error::CursorMismatch { .. } | stage::Error::NoSnapshot { .. }) => Some(
-                "`pd recover` shows what does not match, and resumes from the data that are there".into(),
+                "run `pd recover` to see the mismatch and resume from the remaining data".into(),
             ),
             Self::Runtime(_)
             | Self::DataDir(_)

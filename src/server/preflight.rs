@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use pd_api::sign_in::oidc;
+use pd_app::oidc;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::platform;
 use pd_channels::twilio::incoming::Calls;

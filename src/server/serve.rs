@@ -52,7 +52,7 @@ use crate::startup::{local_tokens, startup_secrets};
 use crate::status::load::Load;
 use crate::status::local_monitor_host;
 use crate::stores::append_timings::AppendTimings;
-use crate::stores::{clusters, disk_space};
+use crate::stores::{clusters, disk_space, outage_buffer};
 use crate::systemd::sockets::Sockets;
 use crate::systemd::watchdog::Loops;
 use crate::systemd::{self, NotifyState};
@@ -81,7 +81,7 @@ pub(super) async fn serve(
         Ports::bind(&options.config, &options.data, &mut sockets, &outlook, &*clock).await?;
 
     let shutdown = CancellationToken::new();
-    let appends = AppendTimings::new(Arc::clone(&clock), faults.latency.clone());
+    let appends = AppendTimings::new(Arc::clone(&clock), faults.store.clone());
     let by = (&clock, &ids);
     let stores =
         Stores::open(&options.config.store, &options.data, by, &appends, &shutdown, options.controls).await?;
@@ -132,10 +132,10 @@ pub(super) async fn serve(
         env!("CARGO_PKG_VERSION"),
         url.as_str().trim_end_matches('/')
     ));
-    let hint = || "try it in another terminal: pd status".to_owned();
+    let hint = || "to check the server, run `pd status`".to_owned();
     terminal::print_line(&first.map_or_else(hint, |founded| founded.hint()));
     let address = options.config.public_url.as_ref().unwrap_or(&url).as_str().trim_end_matches('/');
-    terminal::print_line(&format!("in a browser: {address}/app/, where `pd open` signs you in"));
+    terminal::print_line(&format!("web app: {address}/app/ (run `pd open` to sign in)"));
     loop {
         tokio::select! {
             signal = signals.next() => match signal {
@@ -147,10 +147,10 @@ pub(super) async fn serve(
         }
     }
     systemd::notify(NotifyState::Stopping);
-    tracing::info!("draining; a second signal ends at once");
+    tracing::info!("draining; send a second signal to exit immediately");
     tokio::select! {
         biased;
-        () = second(&mut signals) => tracing::warn!("ended at once"),
+        () = second(&mut signals) => tracing::warn!("exiting immediately"),
         () = server.drain(listening) => tracing::info!("ended"),
     }
     Ok(())
@@ -226,6 +226,8 @@ impl Server {
             .are_shared()
             .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&world.clock)));
         let (publish_closed, closed) = watch::channel(None);
+        let buffer =
+            outage_buffer::open(config.buffer, &options.data, incidents.state.clone(), &world).await?;
         let deps = Deps {
             store: Arc::clone(&stores.doors),
             clock: Arc::clone(&world.clock),
@@ -241,6 +243,7 @@ impl Server {
                 started,
             }),
             closed: closed.clone(),
+            buffer: buffer.clone(),
         };
         let door = FirstDoor::default();
         let limits = if options.controls { limits(config) } else { Limits::without_controls() };
@@ -275,6 +278,7 @@ impl Server {
             incidents: incidents.clone(),
             notify,
             intake_problem: closed,
+            buffer,
             scheduled: job_statuses,
             load,
             transports,
@@ -289,6 +293,9 @@ impl Server {
             problem: problem.subscribe(),
             epoch: epoch.subscribe(),
             stalled_since: Default::default(),
+            accepting_since: Default::default(),
+            messages: Arc::clone(sender.metrics()),
+            failing_channels: Default::default(),
             active_fault: faults.active.subscribe(),
             outlook,
             reload_hint: watch::Sender::new(None),
@@ -433,16 +440,18 @@ impl Server {
         let clock = Arc::clone(&self.world.clock);
         let doors = async { while self.doors.join_next().await.is_some() {} };
         if within(&*clock, STAGE_DRAIN, doors).await.is_none() {
-            tracing::warn!("the store did not take all received events; their senders got an error");
+            tracing::warn!("some received events could not be stored; their clients received an error");
         }
         self.sending.cancel();
         if within(&*clock, SEND_DRAIN, self.sends.join_next()).await.is_none() {
-            tracing::warn!("some messages were still being sent; the next start records their outcome");
+            tracing::warn!(
+                "some notifications were still being sent; their outcome will be recorded at the next startup"
+            );
         }
         self.world.shutdown.cancel();
         let stages = async { while self.stages.join_next().await.is_some() {} };
         if within(&*clock, STAGE_DRAIN, stages).await.is_none() {
-            tracing::warn!("a stage did not end in time; it resumes at the next start");
+            tracing::warn!("a stage did not stop in time; it will resume at the next startup");
         }
     }
 }

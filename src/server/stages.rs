@@ -13,6 +13,7 @@ use pd_pipeline::notify::recent_events::RecentEvents;
 use pd_pipeline::notify::sender::{self, Sender};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
+use pd_pipeline::outage::Messenger;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{
     self, FileCrashMarker, Handle, Loop, ProcessEnv, Replica, Settings, Sharing, Wakeup, Watchdog,
@@ -49,6 +50,8 @@ pub(super) struct Tasks {
     pub(super) notify: Loop<Notify>,
     pub(super) sends: sender::Task,
     pub(super) updates: updates::Deps,
+    /// Sends outage pages.
+    pub(super) messenger: Messenger,
     /// `None`: each stage loads its state when it runs, and waits for the shared store as long as that takes.
     loading: Option<(Loading<Incidents>, Loading<Notify>)>,
 }
@@ -112,6 +115,15 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
     }
     let transports = Arc::new(preflight::transports(config, &world.clock)?);
     let state = incidents.state.clone();
+    let by_channel = drill_transport::wrap(transports.by_channel.clone(), &faults.failed_provider);
+    let messenger = Messenger {
+        node: data_dir.node.as_str().into(),
+        keyring: Arc::clone(&data_dir.keyring),
+        links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
+        transports: by_channel.clone(),
+        clock: Arc::clone(&world.clock),
+        ids: Arc::clone(&world.ids),
+    };
     let (sender, sends) = sender::sender(sender::Deps {
         process: world.process,
         clock: Arc::clone(&world.clock),
@@ -119,7 +131,7 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
-        transports: drill_transport::wrap(transports.by_channel.clone(), &faults.failed_provider),
+        transports: by_channel,
     });
     let events = RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive));
     let events = Arc::new(RecentEvents::new(events));
@@ -139,7 +151,7 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
     }
     let (mut notify_loop, notify) = Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker);
     notify_loop.migrate_after(&incidents);
-    let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, loading };
+    let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, messenger, loading };
     Ok(Stages { incidents, notify, wakeup: incidents_wakeup, sender, epoch, store_health, transports, tasks })
 }
 

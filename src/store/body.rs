@@ -43,21 +43,21 @@ pub(crate) fn pack(body: &[u8]) -> Vec<u8> {
 pub(crate) fn unpack(packed: &[u8], most: usize) -> Result<Bytes, String> {
     match packed.split_first() {
         Some((&PLAIN, body)) if body.len() <= most => Ok(Bytes::copy_from_slice(body)),
-        Some((&PLAIN, body)) => Err(format!("a body of {} bytes, more than {most}", body.len())),
+        Some((&PLAIN, body)) => Err(format!("body is {} bytes (maximum {most})", body.len())),
         Some((&ZSTD, body)) => {
             // Allocate what the frame announces: otherwise each small body would take the maximum.
             let said = zstd::zstd_safe::get_frame_content_size(body).ok().flatten();
             let room = said.and_then(|said| usize::try_from(said).ok()).unwrap_or(most);
             if room > most {
-                return Err(format!("a body of {room} bytes, more than {most}"));
+                return Err(format!("body is {room} bytes (maximum {most})"));
             }
             DECOMPRESSOR
                 .with_borrow_mut(|decompressor| decompressor.decompress(body, room))
                 .map(Bytes::from)
-                .map_err(|error| format!("a body that cannot be unpacked: {error}"))
+                .map_err(|error| format!("cannot decompress body: {error}"))
         }
-        Some((other, _)) => Err(format!("a body packed with an unknown method ({other})")),
-        None => Err("an empty body".to_owned()),
+        Some((other, _)) => Err(format!("unknown compression method ({other})")),
+        None => Err("body is empty".to_owned()),
     }
 }
 

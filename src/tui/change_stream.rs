@@ -33,7 +33,7 @@ pub(super) async fn run(client: Client, ids: SharedIds, now: Arc<Notify>, to: mp
             }
             Err(error) => error,
         };
-        if let Error::Auth { message } = error {
+        if let Error::Auth { message, .. } = error {
             if to.send(Message::TokenRejected { reason: message }).await.is_err() {
                 return;
             }
@@ -83,7 +83,7 @@ async fn listen(
 fn error_text(error: &Error) -> String {
     match error {
         Error::NotFound { .. } => {
-            "this server has no stream of changes: it may be an older release".to_owned()
+            "this server does not support live updates: it may be running an older release".to_owned()
         }
         other => other.to_string(),
     }

@@ -72,7 +72,7 @@ fn keys(section: &mut Section<'_, '_>) -> Keymap {
         Ok(keymap) => {
             let quits = |action: Action| remapped.get(&action).is_some_and(Vec::is_empty);
             if quits(Action::Quit) {
-                section.report_key("quit", "no key quits", "give it one, such as \"ctrl-q\"");
+                section.report_key("quit", "no key is bound to `quit`", "bind a key, such as \"ctrl-q\"");
             }
             keymap
         }
@@ -80,8 +80,8 @@ fn keys(section: &mut Section<'_, '_>) -> Keymap {
             let (one, other) = (one.name(), other.name());
             section.report_key(
                 other,
-                format!("`{key}` is given to `{one}` and to `{other}`"),
-                "give it to one of them",
+                format!("`{key}` is bound to both `{one}` and `{other}`"),
+                "bind it to only one action",
             );
             Keymap::default()
         }
@@ -110,22 +110,25 @@ mod tests {
         for (text, expected) in [
             (
                 "[tui]\ntheme = \"dark\"",
-                "f:2:9: `theme` is \"dark\"\n  expected default, light, colour-blind, mono",
+                "f:2:9: invalid value for `theme`: \"dark\"\n  expected default, light, colour-blind, mono",
             ),
-            ("[tui]\nmouse = 1", "f:2:9: `mouse` is 1\n  expected true or false, without quotes"),
+            (
+                "[tui]\nmouse = 1",
+                "f:2:9: invalid value for `mouse`: 1\n  expected true or false, without quotes",
+            ),
             (
                 "[tui.keys]\nacknowlege = \"x\"",
                 "f:2:1: unknown key `acknowlege` in [tui.keys]\n  did you mean `acknowledge`?",
             ),
             (
                 "[tui.keys]\nresolve = \"ctrl\"",
-                "f:2:11: `resolve` is \"ctrl\"\n  expected a key, such as \"a\", \"A\", \"ctrl-a\", \"alt-x\", \"space\" or \"f5\"",
+                "f:2:11: invalid value for `resolve`: \"ctrl\"\n  expected a key, such as \"a\", \"A\", \"ctrl-a\", \"alt-x\", \"space\" or \"f5\"",
             ),
             (
                 "[tui.keys]\nresolve = \"x\"\nacknowledge = \"x\"",
-                "f:2:1: `x` is given to `acknowledge` and to `resolve`\n  give it to one of them",
+                "f:2:1: `x` is bound to both `acknowledge` and `resolve`\n  bind it to only one action",
             ),
-            ("[tui.keys]\nquit = []", "f:2:1: no key quits\n  give it one, such as \"ctrl-q\""),
+            ("[tui.keys]\nquit = []", "f:2:1: no key is bound to `quit`\n  bind a key, such as \"ctrl-q\""),
         ] {
             assert_eq!(File::parse("f", text).unwrap_err().to_string(), expected, "{text}");
         }

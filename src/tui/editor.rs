@@ -1,8 +1,8 @@
-//! Other programs: the editor for notes, and the browser.
+//! Work outside the terminal: the editor for notes, the browser, and saved postmortem drafts.
 
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use super::model::action_queue::Target;
 /// Maximum size of a note in bytes.
 const NOTE_MAX: u64 = 25_000;
 /// Everything from this line on is removed from the note.
-const CUT: &str = "# ---- write the note above; what is below this line is left out ----";
+const CUT: &str = "# ---- write your note above; everything below this line is ignored ----";
 
 /// An editor that is open.
 pub(super) struct NoteEditor {
@@ -29,7 +29,7 @@ pub(super) struct NoteEditor {
 impl NoteEditor {
     /// Opens `$VISUAL`, `$EDITOR` or `vi` on an empty note.
     pub(super) fn begin(targets: Vec<Target>, about: &str) -> Result<Self, String> {
-        let failed = |error: std::io::Error| format!("cannot write a note: {error}");
+        let failed = |error: std::io::Error| format!("cannot edit the note: {error}");
         let path = std::env::temp_dir().join(format!("pd-note-{}.txt", std::process::id()));
         // Left by an earlier process that had the same id.
         let _ = std::fs::remove_file(&path);
@@ -68,14 +68,29 @@ impl Drop for NoteEditor {
     }
 }
 
-fn read(path: &std::path::Path) -> Result<Option<String>, String> {
+fn read(path: &Path) -> Result<Option<String>, String> {
     let length = std::fs::metadata(path).map_err(|error| error.to_string())?.len();
     let text = encoding::read_file(path).map_err(|error| error.to_string())?;
     let text = text.split(CUT).next().unwrap_or_default().trim();
     if length > NOTE_MAX + 1000 {
-        return Err(format!("it is longer than {NOTE_MAX} bytes"));
+        return Err(format!("the note is longer than {NOTE_MAX} bytes"));
     }
     Ok((!text.is_empty()).then(|| text.to_owned()))
+}
+
+/// Never overwrites a file, because an earlier draft may have been edited.
+pub(super) fn save_postmortem(directory: &Path, number: u64, markdown: &str) -> Message {
+    let path = directory.join(format!("postmortem-{number}.md"));
+    let saved = std::fs::File::create_new(&path).and_then(|mut file| writeln!(file, "{markdown}"));
+    let path = super::text::clean(&path.display().to_string());
+    match saved {
+        Ok(()) => Message::Notice { text: format!("saved the draft as {path}"), bad: false },
+        Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Message::Notice {
+            text: format!("{path} already exists; rename it to save a new draft"),
+            bad: true,
+        },
+        Err(error) => Message::Notice { text: format!("cannot save {path}: {error}"), bad: true },
+    }
 }
 
 /// A browser that is still running after this has opened the page.
@@ -96,7 +111,7 @@ async fn browse_by(
     clock: &dyn Clock,
     limit: Duration,
 ) -> Result<(), String> {
-    let browser = browser.ok_or("no browser here")?;
+    let browser = browser.ok_or("no browser available")?;
     let opened = Command::new("sh")
         .args(["-c", &format!("exec {browser} \"$1\""), "sh", url])
         .stdin(Stdio::null())
@@ -109,8 +124,8 @@ async fn browse_by(
     match within(clock, limit, opened.wait()).await {
         None => Ok(()),
         Some(Ok(status)) if status.success() => Ok(()),
-        Some(Ok(status)) if status.code() == Some(127) => Err(format!("there is no {name}")),
-        Some(Ok(status)) => Err(format!("{name} did not open it ({status})")),
+        Some(Ok(status)) if status.code() == Some(127) => Err(format!("{name} not found")),
+        Some(Ok(status)) => Err(format!("{name} failed ({status})")),
         Some(Err(error)) => Err(format!("{name}: {error}")),
     }
 }
@@ -130,8 +145,8 @@ mod tests {
         for (browser, why) in [
             (Some("true"), None),
             (Some("test -n"), None),
-            (Some("false"), Some("false did not open it")),
-            (Some("no-such-browser"), Some("there is no no-such-browser")),
+            (Some("false"), Some("false failed (")),
+            (Some("no-such-browser"), Some("no-such-browser not found")),
             (None, Some("no browser")),
         ] {
             let opened = browse_by(

@@ -24,16 +24,32 @@ pub enum Action {
     Escalate,
     Note,
     Merge,
+    Priority,
+    RequestResponders,
+    Join,
+    Decline,
+    Lead,
+    Bridge,
+    Update,
+    Rename,
+    Postmortem,
+    Page,
+    Override,
+    RequestCover,
+    AcceptCover,
+    HandoffNote,
     SelectRange,
     SelectAll,
     Palette,
     Sort,
     Freeze,
+    Mine,
     ShowResolved,
     Expand,
     Wider,
     #[strum(serialize = "detail")]
     Open,
+    Unfold,
     Back,
     #[strum(serialize = "open")]
     Browse,
@@ -44,6 +60,7 @@ pub enum Action {
     Notifications,
     Rate,
     Nodes,
+    Me,
     Down,
     Up,
     Top,
@@ -67,6 +84,8 @@ pub enum Action {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, VariantArray)]
 pub enum Group {
     Act,
+    Coordinate,
+    OnCall,
     Select,
     View,
     Screen,
@@ -77,12 +96,14 @@ pub enum Group {
 impl Group {
     pub fn title(self) -> &'static str {
         match self {
-            Self::Act => "Act on the incident, or on those selected",
+            Self::Act => "Act on the current or selected incidents",
+            Self::Coordinate => "Coordinate the response",
+            Self::OnCall => "On call",
             Self::Select => "Select",
             Self::View => "View",
             Self::Screen => "Screens",
             Self::Move => "Move",
-            Self::Program => "Program",
+            Self::Program => "General",
         }
     }
 
@@ -111,52 +132,71 @@ impl Action {
     }
 
     pub(crate) const fn binding(self) -> KeyBinding {
-        use Group::{Act, Move, Program, Screen, Select, View};
+        use Group::{Act, Coordinate, Move, OnCall, Program, Screen, Select, View};
         let (group, keys, short, help) = match self {
             Self::Acknowledge => (Act, "a", "ack", "acknowledge"),
             Self::Resolve => (Act, "r", "resolve", "resolve"),
-            Self::Snooze => (Act, "s", "snooze", "acknowledge, and be paged again later"),
-            Self::Undo => (Act, "z", "undo", "undo your last action, as `pd undo` does"),
+            Self::Snooze => (Act, "s", "snooze", "acknowledge and get paged again later"),
+            Self::Undo => (Act, "z", "undo", "undo your last action (like `pd undo`)"),
             Self::Filter => (View, "/", "filter", "filter: text, !text, -f fuzzy, -l key=value"),
-            Self::Select => (Select, "space", "select", "select or deselect, and move down"),
+            Self::Select => (Select, "space", "select", "toggle selection and move down"),
             Self::Assign => (Act, "A", "assign", "assign to users or to an escalation policy"),
             Self::Escalate => (Act, "e", "escalate", "page the next level now"),
             Self::Note => (Act, "n", "note", "write a note in $EDITOR"),
             Self::Merge => (Act, "m", "merge", "merge the selected incidents into the one under the cursor"),
-            Self::SelectRange => (Select, "v", "", "select from here to the cursor"),
-            Self::SelectAll => (Select, "ctrl-a", "all", "select all that the list shows, or none"),
-            Self::Palette => (View, ":", "", "open a screen, or run an action, by name"),
-            Self::Sort => (View, "S", "sort", "sort by another column"),
-            Self::Freeze => (View, "f", "freeze", "keep rows where they are; again: let them move"),
+            Self::Priority => (Act, "p", "priority", "set the priority"),
+            Self::RequestResponders => (Coordinate, "i", "responders", "request responders"),
+            Self::Join => (Coordinate, "J", "", "accept a responder request"),
+            Self::Decline => (Coordinate, "D", "", "decline a responder request"),
+            Self::Lead => (Coordinate, "L", "lead", "choose the lead"),
+            Self::Bridge => (Coordinate, "b", "bridge", "set the conference bridge"),
+            Self::Update => (Coordinate, "u", "update", "post a status update"),
+            Self::Rename => (Coordinate, "t", "", "change the title"),
+            Self::Postmortem => {
+                (Coordinate, "w", "postmortem", "view the postmortem draft; again to save it")
+            }
+            Self::Page => (OnCall, "P", "page", "page a user, team or service"),
+            Self::Override => (OnCall, "O", "take over", "take over on call now"),
+            Self::RequestCover => (OnCall, "c", "request cover", "request cover for your shift"),
+            Self::AcceptCover => (OnCall, "C", "", "accept a cover request"),
+            Self::HandoffNote => (OnCall, "N", "handoff note", "write the handoff note"),
+            Self::SelectRange => (Select, "v", "", "start or end a range selection"),
+            Self::SelectAll => (Select, "ctrl-a", "all", "select or deselect all listed incidents"),
+            Self::Palette => (View, ":", "", "open the command palette"),
+            Self::Sort => (View, "S", "sort", "change the sort order"),
+            Self::Freeze => (View, "f", "freeze", "freeze or unfreeze the row order"),
+            Self::Mine => (View, "M", "mine", "show only your incidents"),
             Self::ShowResolved => (View, "R", "", "show or hide resolved incidents"),
-            Self::Expand => (View, "+", "", "show only the list, or only the timeline"),
-            Self::Wider => (View, "-", "", "on call: more time on the screen"),
-            Self::Open => (View, "enter", "detail", "show details: fields, alerts, timeline"),
-            Self::Back => (View, "esc", "", "back; then clear the selection; then the filter"),
-            Self::Browse => (View, "o", "open", "open its page in $BROWSER"),
-            Self::Copy => (View, "y", "copy", "copy its id, number, title or address"),
+            Self::Expand => (View, "+", "", "maximize the list or the timeline"),
+            Self::Wider => (View, "-", "", "zoom out (on-call screen)"),
+            Self::Open => (View, "enter", "detail", "show the summary, alerts and timeline"),
+            Self::Unfold => (View, "x", "unfold", "unfold or fold the alerts"),
+            Self::Back => (View, "esc", "", "go back, or clear the selection or filter"),
+            Self::Browse => (View, "o", "open", "open the incident in $BROWSER"),
+            Self::Copy => (View, "y", "copy", "copy the ID, number, title, URL or bridge"),
             Self::Incidents => (Screen, "1", "", "incidents"),
             Self::Oncall => (Screen, "2", "", "who is on call"),
             Self::Services => (Screen, "3", "", "services"),
-            Self::Notifications => (Screen, "4", "", "notifications as they go out"),
-            Self::Rate => (Screen, "5", "", "how many events come in"),
+            Self::Notifications => (Screen, "4", "", "live notification log"),
+            Self::Rate => (Screen, "5", "", "incoming event rate"),
             Self::Nodes => (Screen, "6", "", "nodes and stores"),
-            Self::Down => (Move, "j down", "", "one down"),
-            Self::Up => (Move, "k up", "", "one up"),
-            Self::Top => (Move, "g home", "", "to the first"),
-            Self::Bottom => (Move, "G end", "", "to the last"),
+            Self::Me => (Screen, "7", "", "your shifts, handoff note and incidents"),
+            Self::Down => (Move, "j down", "", "move down"),
+            Self::Up => (Move, "k up", "", "move up"),
+            Self::Top => (Move, "g home", "", "go to the top"),
+            Self::Bottom => (Move, "G end", "", "go to the bottom"),
             Self::HalfPageDown => (Move, "ctrl-d", "", "half a page down"),
             Self::HalfPageUp => (Move, "ctrl-u", "", "half a page up"),
-            Self::PageDown => (Move, "pgdn ctrl-f", "", "a page down"),
-            Self::PageUp => (Move, "pgup ctrl-b", "", "a page up"),
-            Self::NextPane => (Move, "tab", "", "to the other pane"),
-            Self::Left => (Move, "h left", "", "to the list"),
-            Self::Right => (Move, "l right", "", "to the timeline"),
-            Self::Help => (Program, "?", "help", "these keys"),
-            Self::Theme => (Program, "", "", "another theme; `:theme NAME`"),
+            Self::PageDown => (Move, "pgdn ctrl-f", "", "page down"),
+            Self::PageUp => (Move, "pgup ctrl-b", "", "page up"),
+            Self::NextPane => (Move, "tab", "", "switch panes"),
+            Self::Left => (Move, "h left", "", "focus the list"),
+            Self::Right => (Move, "l right", "", "focus the timeline"),
+            Self::Help => (Program, "?", "help", "show this screen's keys; again for all keys"),
+            Self::Theme => (Program, "", "", "switch theme (`:theme NAME`)"),
             Self::Reconnect => (Program, "ctrl-r", "", "reconnect now"),
             Self::Redraw => (Program, "ctrl-l", "", "redraw the screen"),
-            Self::Suspend => (Program, "ctrl-z", "", "suspend; `fg` resumes"),
+            Self::Suspend => (Program, "ctrl-z", "", "suspend (resume with `fg`)"),
             Self::Quit => (Program, "q ctrl-c", "quit", "quit"),
         };
         KeyBinding { group, keys, short, help }
@@ -343,7 +383,7 @@ pub fn help(keymap: &Keymap) -> Vec<(&'static str, Vec<HelpLine>)> {
         help: action.binding().help.to_owned(),
     };
     let groups = Group::VARIANTS.iter().map(|group| (group.title(), group.actions().map(line).collect()));
-    groups.chain([("On one screen", screen_keys::help(keymap))]).collect()
+    groups.chain([("Screen-specific keys", screen_keys::help(keymap))]).collect()
 }
 
 /// The table for the manual.
@@ -383,8 +423,8 @@ mod tests {
             let name = if name.is_empty() { " ".to_owned() } else { format!(" `{name}` ") };
             table += &format!("| {} |{name}| {help} |\n", keys.join(" "));
         }
-        let page = include_str!("../../docs/terminal.md");
-        assert!(page.contains(&table), "put this into docs/terminal.md:\n{table}");
+        let page = include_str!("../../docs/guides/tui.md");
+        assert!(page.contains(&table), "put this into docs/guides/tui.md:\n{table}");
     }
 
     #[test]

@@ -5,13 +5,18 @@ use std::time::Duration;
 use crossterm::event::{KeyEvent, MouseEvent};
 use pd_base::time::Timestamp;
 use pd_client::stream::Change;
+use pd_wire::rest::shifts::Effect;
+use pd_wire::rest::status_update::Recipients;
 
-use super::model::StoryLine;
 use super::model::action_queue::{QueuedAction, Target};
 use super::model::data::LogLine;
 use super::model::detail::Alert;
-use super::model::oncall_data::{OnCallResponse, TimeRange};
-use super::model::overlay::Assignee;
+use super::model::form::{Choice, ChoiceKind, TextPurpose};
+use super::model::incident::{Post, Responder};
+use super::model::oncall_data::{OnCallResponse, Shift, TimeRange};
+use super::model::overview::{CoverRequest, Overview};
+use super::model::summary::Summary;
+use super::model::{Incident, StoryLine};
 
 /// Input for the model.
 #[derive(Clone, Debug)]
@@ -43,7 +48,25 @@ pub enum Message {
         number: u64,
         result: Result<Vec<Alert>, String>,
     },
-    Assignees(Result<Vec<Assignee>, String>),
+    Summary {
+        number: u64,
+        result: Result<Summary, String>,
+    },
+    /// The draft in Markdown.
+    Postmortem {
+        number: u64,
+        result: Result<String, String>,
+    },
+    Overview(Result<Overview, String>),
+    RecentlyResolved(Result<Vec<Incident>, String>),
+    Choices {
+        kinds: &'static [ChoiceKind],
+        result: Result<Vec<Choice>, String>,
+    },
+    Hint {
+        purpose: TextPurpose,
+        hint: Hint,
+    },
     /// Shifts and policies; or why they are unknown, and the pause before the next attempt.
     OnCallData {
         window: TimeRange,
@@ -68,14 +91,62 @@ pub enum Message {
 }
 
 /// The result of an action.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, Debug)]
 pub enum Outcome {
-    /// With a text if there is more to say.
-    Done(Option<String>),
+    Done(Receipt),
     /// The server is unreachable: try again after this time.
-    Unreachable { reason: String, again_in: Duration },
+    Unreachable {
+        reason: String,
+        again_in: Duration,
+    },
     /// The server refused it.
     Failed(String),
+}
+
+/// The server's response to a successful action.
+#[derive(Clone, Debug)]
+pub enum Receipt {
+    /// The incidents after the change.
+    Incidents(Vec<Incident>),
+    Notes,
+    /// What was undone, in words.
+    Undone(String),
+    StatusUpdate(Option<Recipients>),
+    Responders {
+        /// Those of the incident's latest responder request.
+        responders: Vec<Responder>,
+        /// Where the incident's pages go, if the server says.
+        recipients: Option<Recipients>,
+    },
+    Replied {
+        joins: bool,
+    },
+    Page {
+        incident: Box<Incident>,
+        recipients: Recipients,
+    },
+    Override {
+        schedule: String,
+        shift: Shift,
+        /// Conflicts, such as time off during the override.
+        warnings: Vec<String>,
+    },
+    CoverRequested(CoverRequest),
+    CoverAccepted(Effect),
+    HandoffNote {
+        schedule: String,
+        is_set: bool,
+    },
+}
+
+/// What the user should know before submitting a prompt.
+#[derive(Clone, Debug)]
+pub enum Hint {
+    /// Who would get a status update.
+    Audience(Recipients),
+    /// The note that would be replaced.
+    HandoffNote(Option<Post>),
+    Unknown,
 }
 
 /// Side effects that the model requests.
@@ -96,7 +167,23 @@ pub enum Command {
         number: u64,
         id: String,
     },
-    Assignees,
+    Summary {
+        number: u64,
+        id: String,
+    },
+    Postmortem {
+        number: u64,
+        id: String,
+    },
+    /// Write the draft to a new file in the working directory.
+    SavePostmortem {
+        number: u64,
+        markdown: String,
+    },
+    Overview,
+    RecentlyResolved,
+    Choices(&'static [ChoiceKind]),
+    Hint(TextPurpose),
     /// Load shifts and policies; so many attempts have failed.
     LoadOnCallData {
         window: TimeRange,

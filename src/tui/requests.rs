@@ -1,43 +1,39 @@
 //! Requests for the model, each answered by a message.
 
+mod actions;
 mod oncall_data;
 
 use std::time::Duration;
 
+pub(super) use actions::send_action;
 pub(super) use oncall_data::load_oncall_data;
 
-use http::Method;
 use pd_base::backoff::Backoff;
-use pd_base::ids::SharedIds;
-use pd_base::kind::Kind;
-use pd_client::{Client, Error, Listed, Request};
+use pd_client::{Client, Error, Listed};
 use pd_wire::rest::alert;
-use pd_wire::rest::escalation_policy::EscalationPolicy;
-use pd_wire::rest::incident::{IncidentStatus, IncidentUpdate, NewAssignment};
 use pd_wire::rest::log_entry::LogEntry;
-use pd_wire::rest::reference::ReferenceInput;
-use pd_wire::rest::undo::Undo;
-use pd_wire::rest::user::User;
-use serde_json::json;
+use pd_wire::{endpoints, param};
 
-use super::message::{Message, Outcome};
-use super::model::action_queue::{IncidentAction, QueuedAction, Target};
-use super::model::data::LogLine;
+use super::message::{Hint, Message};
+use super::model::Incident;
+use super::model::data::{LogLine, RESOLVED_MAX};
 use super::model::detail::{Alert, LINES};
-use super::model::overlay::Assignee;
+use super::model::form::{Choice, ChoiceKind, TextPurpose};
+use super::model::overview::{CoverRequest, Overview, read_note};
 use super::model::read::Reference;
-use super::text::{clean, count};
+use super::model::summary::Summary;
+use super::text::{clean, clean_lines};
 
 /// Maximum number of alerts loaded for an incident.
 const ALERTS: usize = 100;
-/// Maximum number of users, and of policies, to choose from.
-const PEOPLE: usize = 500;
+/// Maximum number of objects of one kind to choose from.
+const CHOICES_MAX: usize = 500;
 /// Pauses before an action is sent again, and before a new connection.
 pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// The latest lines of a timeline, in chronological order.
 pub(super) async fn timeline(client: Client, number: u64, id: String) -> Message {
-    let request = Request::get(format!("/incidents/{id}/log_entries"));
+    let request = endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(&id);
     let result = client.list(&request, LINES).await;
     let read = |listed: Listed<LogEntry>| {
         let mut lines: Vec<_> = listed.items.iter().filter_map(|entry| LogLine::read(entry)).collect();
@@ -49,163 +45,122 @@ pub(super) async fn timeline(client: Client, number: u64, id: String) -> Message
         }
         lines
     };
-    Message::Timeline { number, result: result.map(read).map_err(|error| error.to_string()) }
+    Message::Timeline { number, result: result.map(read).map_err(|error| explain(&error)) }
 }
 
 pub(super) async fn alerts(client: Client, number: u64, id: String) -> Message {
-    let request = Request::get(format!("/incidents/{id}/alerts"));
+    let request = endpoints::LIST_ALERTS.call_at(&id);
     let result = client.list(&request, ALERTS).await;
     let read = |listed: Listed<alert::Alert>| listed.items.iter().map(|alert| Alert::read(alert)).collect();
-    Message::Alerts { number, result: result.map(read).map_err(|error| error.to_string()) }
+    Message::Alerts { number, result: result.map(read).map_err(|error| explain(&error)) }
 }
 
-/// Users and policies that incidents can be assigned to.
-pub(super) async fn assignees(client: Client) -> Message {
-    Message::Assignees(list_assignees(&client).await.map_err(|error| error.to_string()))
-}
-
-async fn list_assignees(client: &Client) -> Result<Vec<Assignee>, Error> {
-    let users = client.list::<User>(&Request::get("/users"), PEOPLE).await?.items;
-    let policies =
-        client.list::<EscalationPolicy>(&Request::get("/escalation_policies"), PEOPLE).await?.items;
-    let users = users.iter().map(|user| Assignee::User(Reference::named(&user.head, &user.name)));
-    let policies =
-        policies.iter().map(|policy| Assignee::Policy(Reference::named(&policy.head, &policy.name)));
-    Ok(users.chain(policies).collect())
-}
-
-/// Sends an action to the server.
-pub(super) async fn send_action(client: Client, ids: SharedIds, act: QueuedAction) -> Message {
-    let outcome = match perform(&client, &act).await {
-        Ok(said) => Outcome::Done(said),
-        Err(error) if error.is_unavailable() => {
-            let again_in = BACKOFF.after(act.tries).next_pause(&*ids);
-            Outcome::Unreachable { reason: error.to_string(), again_in }
-        }
-        Err(error) => Outcome::Failed(error.to_string()),
-    };
-    Message::ActionResult { ticket: act.ticket, outcome }
-}
-
-/// Sends it with its idempotency key: however often it is sent, it is done once.
-async fn perform(client: &Client, act: &QueuedAction) -> Result<Option<String>, Error> {
-    let refer = |id: &str| json!({"id": id, "type": "incident_reference"});
-    let put = |change: &dyn Fn(&Target) -> IncidentUpdate| {
-        let one = |target: &Target| IncidentUpdate {
-            id: Some(target.id.clone()),
-            kind: Some("incident_reference".to_owned()),
-            ..change(target)
-        };
-        let incidents: Vec<_> = act.targets.iter().map(one).collect();
-        Request::command(Method::PUT, "/incidents", json!({ "incidents": incidents }))
-    };
-    let rest = IncidentUpdate::default;
-    // `if_open` skips incidents that are resolved by now, instead of rejecting the whole request.
-    let set = |status| put(&|_| IncidentUpdate { status: Some(status), if_open: true, ..rest() });
-    let request = match &act.action {
-        IncidentAction::Acknowledge => set(IncidentStatus::Acknowledged),
-        IncidentAction::Resolve => set(IncidentStatus::Resolved),
-        IncidentAction::Escalate => {
-            put(&|target| IncidentUpdate { escalation_level: Some(target.level.saturating_add(1)), ..rest() })
-        }
-        IncidentAction::AssignUsers(users) => {
-            let assign =
-                |user: &Reference| NewAssignment { assignee: ReferenceInput::new(Kind::User, &user.id) };
-            put(&|_| IncidentUpdate { assignments: Some(users.iter().map(assign).collect()), ..rest() })
-        }
-        IncidentAction::AssignPolicy(policy) => {
-            let policy = ReferenceInput::new(Kind::Policy, &policy.id);
-            put(&|_| IncidentUpdate { escalation_policy: Some(policy.clone()), ..rest() })
-        }
-        IncidentAction::Snooze(seconds) => {
-            let all: Vec<_> = act.targets.iter().map(|it| refer(&it.id)).collect();
-            let body = json!({"duration": seconds, "incidents": all, "if_open": true});
-            Request::command(Method::POST, "/incidents/snooze", body)
-        }
-        IncidentAction::Merge(into) => {
-            let all: Vec<_> = act.targets.iter().map(|it| refer(&it.id)).collect();
-            let path = format!("/incidents/{}/merge", into.id);
-            Request::command(Method::PUT, path, json!({"source_incidents": all}))
-        }
-        IncidentAction::Note(content) => return note(client, act, content).await.map(|()| None),
-        IncidentAction::Undo => return undo(client, act).await.map(Some),
-    };
-    client.send(&request.with_key(act.key.clone())).await?;
-    Ok(None)
-}
-
-/// Adds the same note to each incident.
-async fn note(client: &Client, act: &QueuedAction, content: &str) -> Result<(), Error> {
-    let body = json!({"note": {"content": content}});
-    for target in &act.targets {
-        let path = format!("/incidents/{}/notes", target.id);
-        let request = Request::command(Method::POST, path, body.clone());
-        client.send(&request.with_key(format!("{}-{}", act.key, target.number))).await?;
+pub(super) async fn summary(client: Client, number: u64, id: String) -> Message {
+    let result = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(&id)).await;
+    Message::Summary {
+        number,
+        result: result.map(|sent| Summary::read(&sent)).map_err(|error| explain(&error)),
     }
-    Ok(())
 }
 
-/// Undoes the last action; returns what the server did.
-async fn undo(client: &Client, act: &QueuedAction) -> Result<String, Error> {
-    let request = Request::command(Method::POST, "/undo", json!({})).with_key(act.key.clone());
-    let undo = client.one::<Undo>(&request).await?;
-    Ok(undone(&undo))
+pub(super) async fn overview(client: Client) -> Message {
+    let result = client.one(&endpoints::GET_OVERVIEW.call()).await;
+    Message::Overview(result.map(|sent| Overview::read(&sent)).map_err(|error| explain(&error)))
 }
 
-/// `undid acknowledge of #12, #13`, and which incidents were left as they are, with the reason.
-fn undone(undo: &Undo) -> String {
-    let action = clean(&undo.action).replace('_', " ");
-    let restored: Vec<_> = undo.incidents.iter().map(|incident| short(incident.name())).collect();
-    let of = match restored.len() {
-        0 => String::new(),
-        1..=3 => format!(" of {}", restored.join(", ")),
-        many => format!(" of {}", count(many, "incident")),
-    };
-    let left: Vec<_> = undo
-        .left
-        .iter()
-        .map(|left| format!("{} as it is: {}", short(left.incident.name()), clean(&left.reason)))
-        .collect();
-    let left = match left.as_slice() {
-        [] => String::new(),
-        [one] => format!("; left {one}"),
-        [one, rest @ ..] => format!("; left {one}; and {} more", rest.len()),
-    };
-    if restored.is_empty() && !left.is_empty() {
-        return format!("undid nothing{left}");
-    }
-    format!("undid {action}{of}{left}")
+pub(super) async fn postmortem(client: Client, number: u64, id: String, zone: String) -> Message {
+    let result = client.one(&endpoints::GET_POSTMORTEM.call_at(&id).with(param::TIME_ZONE, zone)).await;
+    let result = result.map(|draft| clean_lines(&draft.markdown)).map_err(|error| explain(&error));
+    Message::Postmortem { number, result }
 }
 
-/// `#12` of `[#12] disk full`.
-fn short(summary: &str) -> String {
-    clean(summary.strip_prefix('[').and_then(|rest| rest.split(']').next()).unwrap_or(summary))
+/// The change stream carries only the incidents that are resolved while it is open.
+pub(super) async fn recently_resolved(client: Client) -> Message {
+    let request = endpoints::LIST_INCIDENTS
+        .call()
+        .with(param::STATUSES, "resolved")
+        .with(param::DATE_RANGE, "all")
+        .with(param::SORT_INCIDENTS, "resolved_at:desc");
+    let result = client.list(&request, RESOLVED_MAX).await.map_err(|error| explain(&error));
+    let result =
+        result.map(|listed| listed.items.iter().filter_map(|sent| Incident::read(sent, None)).collect());
+    Message::RecentlyResolved(result)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn says_what_an_undo_came_to() {
-        let incident = |n: u64| json!({"summary": format!("[#{n}] disk full")});
-        let left = |n| json!({"incident": incident(n), "reason": "bob has acted on it since"});
-        for (incidents, left, expected) in [
-            (vec![incident(1), incident(2)], vec![], "undid acknowledge of #1, #2"),
-            (vec![incident(1); 5], vec![], "undid acknowledge of 5 incidents"),
-            (
-                vec![incident(1)],
-                vec![left(2)],
-                "undid acknowledge of #1; left #2 as it is: bob has acted on it since",
-            ),
-            (
-                vec![],
-                vec![left(2), left(3)],
-                "undid nothing; left #2 as it is: bob has acted on it since; and 1 more",
-            ),
-        ] {
-            let undo = json!({"action": "acknowledge", "incidents": incidents, "left": left});
-            assert_eq!(undone(&crate::tests::wire(&undo)), expected);
+/// A prompt works without its hint, so a failure is not reported.
+pub(super) async fn hint(client: Client, purpose: TextPurpose) -> Message {
+    let hint = match &purpose {
+        TextPurpose::StatusUpdate(target) => {
+            let summary = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(&target.id)).await;
+            summary.map_or(Hint::Unknown, |summary| Hint::Audience(summary.into_inner().audience))
         }
+        TextPurpose::HandoffNote(schedule) => {
+            let handoff = client.one(&endpoints::GET_HANDOFF.call_at(&schedule.id)).await;
+            handoff.map_or(Hint::Unknown, |handoff| Hint::HandoffNote(handoff.note.as_ref().map(read_note)))
+        }
+        _ => Hint::Unknown,
+    };
+    Message::Hint { purpose, hint }
+}
+
+/// `me` is the ID of the current user.
+pub(super) async fn choices(client: Client, kinds: &'static [ChoiceKind], me: Option<String>) -> Message {
+    let mut choices = Vec::new();
+    for kind in kinds {
+        match list_choices(&client, *kind, me.as_deref()).await {
+            Ok(listed) => choices.extend(listed),
+            Err(error) => return Message::Choices { kinds, result: Err(explain(&error)) },
+        }
+    }
+    Message::Choices { kinds, result: Ok(choices) }
+}
+
+async fn list_choices(client: &Client, kind: ChoiceKind, me: Option<&str>) -> Result<Vec<Choice>, Error> {
+    let choice = |head: &pd_wire::rest::reference::Reference, name: &str| {
+        Choice::new(kind, Reference::named(head, name))
+    };
+    Ok(match kind {
+        ChoiceKind::User => {
+            let users = client.list(&endpoints::LIST_USERS.call(), CHOICES_MAX).await?.items;
+            users.iter().map(|user| choice(&user.head, &user.name)).collect()
+        }
+        ChoiceKind::Team => {
+            let teams = client.list(&endpoints::LIST_TEAMS.call(), CHOICES_MAX).await?.items;
+            teams.iter().map(|team| choice(&team.head, &team.name)).collect()
+        }
+        ChoiceKind::Service => {
+            let services = client.list(&endpoints::LIST_SERVICES.call(), CHOICES_MAX).await?.items;
+            services.iter().map(|service| choice(&service.head, &service.name)).collect()
+        }
+        ChoiceKind::Policy => {
+            let policies = client.list(&endpoints::LIST_POLICIES.call(), CHOICES_MAX).await?.items;
+            policies.iter().map(|policy| choice(&policy.head, &policy.name)).collect()
+        }
+        ChoiceKind::Schedule => {
+            let schedules = client.list(&endpoints::LIST_SCHEDULES.call(), CHOICES_MAX).await?.items;
+            schedules.iter().map(|schedule| choice(&schedule.head, &schedule.name)).collect()
+        }
+        ChoiceKind::Priority => {
+            let priorities = client.list(&endpoints::LIST_PRIORITIES.call(), CHOICES_MAX).await?.items;
+            priorities.iter().map(|priority| choice(&priority.head, &priority.name)).collect()
+        }
+        ChoiceKind::CoverRequest => {
+            let requests = client.list(&endpoints::LIST_COVER_REQUESTS.call(), CHOICES_MAX).await?.items;
+            let open =
+                requests.iter().filter(|cover| cover.status == "open" && Some(cover.user.id.as_str()) != me);
+            let open = open.map(|cover| CoverRequest::read(cover));
+            open.map(|request| Choice { kind, reference: request.reference(), period: Some(request.period) })
+                .collect()
+        }
+    })
+}
+
+/// The error as it is shown.
+fn explain(error: &Error) -> String {
+    match error {
+        Error::NotFound { is_unknown_path: true, .. } => {
+            "this requires a server with pd 0.4.0 or later".to_owned()
+        }
+        other => clean(&other.to_string()),
     }
 }

@@ -1,6 +1,7 @@
 //! The event loop: waits for keys, the server and the clock, and executes the model's commands. Nothing else waits.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,7 +46,7 @@ pub enum ExitReason {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Reading from or writing to the terminal failed.
-    #[error("the terminal fails: {0}")]
+    #[error("terminal error: {0}")]
     Terminal(#[from] io::Error),
 }
 
@@ -225,14 +226,30 @@ impl Loop {
             Command::SwitchContext(name) => self.ended = Some(ExitReason::SwitchContext(name)),
             Command::Suspend => {
                 if let Err(error) = self.suspend() {
-                    self.show_message(format!("cannot stop: {error}"), true);
+                    self.show_message(format!("cannot suspend: {error}"), true);
                 }
             }
             Command::Redraw => self.show_failure(|it| it.terminal.invalidate(), "cannot redraw"),
             Command::Reconnect => self.reconnect.notify_one(),
             Command::Timeline { number, id } => self.spawn(requests::timeline(client, number, id)),
             Command::Alerts { number, id } => self.spawn(requests::alerts(client, number, id)),
-            Command::Assignees => self.spawn(requests::assignees(client)),
+            Command::Summary { number, id } => self.spawn(requests::summary(client, number, id)),
+            Command::Postmortem { number, id } => {
+                // The draft names its time zone, so UTC is a safe choice where the local one has no name.
+                let zone = self.model.settings.zone.iana_name().unwrap_or("UTC").to_owned();
+                self.spawn(requests::postmortem(client, number, id, zone));
+            }
+            Command::SavePostmortem { number, markdown } => {
+                let message = editor::save_postmortem(Path::new("."), number, &markdown);
+                self.handle(message);
+            }
+            Command::Overview => self.spawn(requests::overview(client)),
+            Command::RecentlyResolved => self.spawn(requests::recently_resolved(client)),
+            Command::Choices(kinds) => {
+                let me = self.model.data.me().map(str::to_owned);
+                self.spawn(requests::choices(client, kinds, me));
+            }
+            Command::Hint(purpose) => self.spawn(requests::hint(client, purpose)),
             Command::LoadOnCallData { window, tries } => {
                 self.spawn(requests::load_oncall_data(client, ids, window, tries))
             }

@@ -24,30 +24,31 @@ const fn on(
 
 /// All of them, in the order of the footer.
 pub(crate) const SCREEN_KEYS: &[ScreenKey] = &[
-    on(Screen::Oncall, &[Action::Left, Action::Right], "scroll", "an earlier time, a later time; esc: now"),
-    on(Screen::Oncall, &[Action::Expand, Action::Wider], "zoom", "less time on the screen, more of it"),
-    on(Screen::Oncall, &[Action::Open], "shifts", "one schedule: each shift, and when nobody is on call"),
-    on(Screen::Services, &[Action::Open], "incidents", "the incidents of the service"),
-    on(Screen::Notifications, &[Action::Open], "incident", "the incident that it is about"),
-    on(Screen::Notifications, &[Action::Freeze], "freeze", "keep lines as they are; again: let them come"),
+    on(Screen::Oncall, &[Action::Left, Action::Right], "scroll", "scroll back or forward in time; esc: now"),
+    on(Screen::Oncall, &[Action::Expand, Action::Wider], "zoom", "zoom in or out"),
+    on(Screen::Oncall, &[Action::Open], "shifts", "show the schedule's shifts and coverage gaps"),
+    on(Screen::Services, &[Action::Open], "incidents", "show the service's incidents"),
+    on(Screen::Notifications, &[Action::Open], "incident", "open the related incident"),
+    on(Screen::Notifications, &[Action::Freeze], "freeze", "freeze or unfreeze the log"),
+    on(Screen::Me, &[Action::Open], "open", "open the incident, or accept the cover request"),
 ];
 
 /// The first key of each action, as `h l`.
-fn first(meaning: &ScreenKey, keymap: &Keymap) -> String {
-    let keys = meaning.actions.iter().filter_map(|action| keymap.first(*action));
+pub(crate) fn first_keys(actions: &[Action], keymap: &Keymap) -> String {
+    let keys = actions.iter().filter_map(|action| keymap.first(*action));
     keys.collect::<Vec<_>>().join(" ")
 }
 
 /// Keys and labels for the footer of a screen.
 pub(crate) fn footer(screen: Screen, keymap: &Keymap) -> Vec<(String, String)> {
     let here = SCREEN_KEYS.iter().filter(|it| it.screen == screen);
-    let pairs = here.map(|it| (first(it, keymap), it.short.to_owned()));
+    let pairs = here.map(|own| (first_keys(own.actions, keymap), own.short.to_owned()));
     pairs.filter(|(keys, _)| !keys.is_empty()).collect()
 }
 
 pub(crate) fn help(keymap: &Keymap) -> Vec<HelpLine> {
     let line = |it: &ScreenKey| HelpLine {
-        keys: first(it, keymap),
+        keys: first_keys(it.actions, keymap),
         name: "",
         help: format!("{}: {}", it.screen.name(), it.help),
     };

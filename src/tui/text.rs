@@ -156,7 +156,7 @@ pub(crate) fn fine_span(seconds: f64) -> String {
         short if short < 10.0 => format!("{short:.1}s"),
         // NaN and negative values count as 0.
         long if long < 1e12 => span(Duration::from_secs_f64(long.max(0.0)).as_secs()),
-        _ => "for ever".to_owned(),
+        _ => "forever".to_owned(),
     }
 }
 

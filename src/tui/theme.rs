@@ -13,7 +13,7 @@ pub enum ThemeName {
     Default,
     /// For light terminals.
     Light,
-    /// Blue and orange, which colour-blind users can tell apart.
+    /// Blue and orange, for color-blind users.
     #[value(alias = "colorblind", alias = "color-blind")]
     ColourBlind,
     Mono,
@@ -39,7 +39,7 @@ impl ThemeName {
 /// # Errors
 /// What is expected.
 pub fn accent(text: &str) -> Result<Color, String> {
-    text.parse().map_err(|_| "expected a colour, such as \"red\" or \"#ff8800\"".to_owned())
+    text.parse().map_err(|_| "expected a color, such as \"red\" or \"#ff8800\"".to_owned())
 }
 
 /// A style for each role.
@@ -67,6 +67,8 @@ pub struct Theme {
     pub held: Style,
     pub high: Style,
     pub low: Style,
+    /// P1 to P5.
+    pub priorities: [Style; 5],
     /// For banners: offline, read-only, token rejected.
     pub banner: Style,
     pub good: Style,
@@ -128,7 +130,14 @@ fn dark() -> Theme {
         resolved: fg(Color::Green),
         held: fg(Color::Gray),
         high: fg(Color::LightRed),
-        low: fg(Color::Gray),
+        low: fg(Color::Indexed(245)),
+        priorities: [
+            fg(Color::Indexed(231)).bg(Color::Indexed(160)).add_modifier(Modifier::BOLD),
+            fg(Color::Indexed(208)).add_modifier(Modifier::BOLD),
+            fg(Color::Indexed(186)),
+            fg(Color::Indexed(75)),
+            fg(Color::Indexed(245)),
+        ],
         banner: Style::new().fg(Color::Black).bg(Color::Yellow).add_modifier(Modifier::BOLD),
         good: fg(Color::Green),
         bad: fg(Color::LightRed).add_modifier(Modifier::BOLD),
@@ -154,6 +163,13 @@ fn light() -> Theme {
         held: fg(Color::Indexed(242)),
         high: fg(Color::Red),
         low: fg(Color::Indexed(242)),
+        priorities: [
+            fg(Color::Indexed(231)).bg(Color::Indexed(160)).add_modifier(Modifier::BOLD),
+            fg(Color::Indexed(166)).add_modifier(Modifier::BOLD),
+            fg(Color::Indexed(94)),
+            fg(Color::Indexed(26)),
+            fg(Color::Indexed(242)),
+        ],
         banner: Style::new().fg(Color::Black).bg(Color::Indexed(220)).add_modifier(Modifier::BOLD),
         good: fg(Color::Indexed(28)),
         bad: fg(Color::Red).add_modifier(Modifier::BOLD),
@@ -170,6 +186,13 @@ fn colour_blind() -> Theme {
         acknowledged: fg(blue),
         resolved: fg(Color::Gray),
         high: fg(orange),
+        priorities: [
+            fg(Color::Black).bg(orange).add_modifier(Modifier::BOLD),
+            fg(orange).add_modifier(Modifier::BOLD),
+            fg(Color::Indexed(231)),
+            fg(blue),
+            fg(Color::Indexed(245)),
+        ],
         banner: Style::new().fg(Color::Black).bg(orange).add_modifier(Modifier::BOLD),
         good: fg(blue),
         bad: fg(orange).add_modifier(Modifier::BOLD),
@@ -198,6 +221,13 @@ fn mono() -> Theme {
         held: dim,
         high: bold,
         low: plain,
+        priorities: [
+            reversed.add_modifier(Modifier::BOLD),
+            bold.add_modifier(Modifier::UNDERLINED),
+            bold,
+            plain,
+            dim,
+        ],
         banner: reversed.add_modifier(Modifier::BOLD),
         good: plain,
         bad: bold,

@@ -3,14 +3,20 @@
 //!
 //! An omitted list leaves the objects of its kind unchanged; an empty one says that there are none.
 
+mod catalog;
+mod duration;
 mod plan;
+mod policy;
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use self::catalog::{BusinessService, Orchestration, SupportingService, Tag};
+pub use self::duration::DurationValue;
 pub use self::plan::{Apply, Change, Field, Plan, Rename, ShiftChange, UnmanagedObject};
-use pd_base::fields::is_default;
+pub use self::policy::{Level, Policy, Target};
 use pd_base::kind::Kind;
 
 use super::rest::forward::ForwardSettings;
@@ -19,7 +25,7 @@ use super::webhook::WebhookInFile;
 /// Days of the week in files.
 pub const DAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Configuration {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,7 +42,7 @@ pub struct Configuration {
     pub services: Option<Vec<Service>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub heartbeats: Option<Vec<Heartbeat>>,
-    /// Global rules only.
+    /// The global event rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub event_rules: Option<Vec<Rule>>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -45,6 +51,10 @@ pub struct Configuration {
     pub webhook_subscriptions: Option<Vec<WebhookInFile>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub forwards: Option<Vec<ForwardSettings>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub business_services: Option<Vec<BusinessService>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tags: Option<Vec<Tag>>,
 }
 
 impl Configuration {
@@ -66,7 +76,9 @@ pub fn kinds() -> impl DoubleEndedIterator<Item = (Kind, Option<&'static str>)> 
             | Kind::Policy
             | Kind::Service
             | Kind::Forward
+            | Kind::BusinessService
             | Kind::Heartbeat => Some("name"),
+            Kind::Tag => Some("label"),
             Kind::EventRule => None,
             Kind::Window | Kind::Webhook => Some("description"),
             Kind::Calendar | Kind::Feed | Kind::Token | Kind::Priority => return None,
@@ -75,13 +87,14 @@ pub fn kinds() -> impl DoubleEndedIterator<Item = (Kind, Option<&'static str>)> 
     })
 }
 
-/// Identified by its e-mail address.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A user in a configuration file, identified by email address.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "UserInFile")]
 pub struct User {
     pub email: String,
     pub name: String,
-    /// `owner`, `admin`, `user`, `limited_user`, `observer` and PagerDuty's other roles.
+    /// A PagerDuty role, such as `owner`, `admin`, `user`, `limited_user` or `observer`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -98,11 +111,12 @@ pub struct User {
     pub notification_rules: Option<Vec<NotificationRule>>,
 }
 
-/// Identified by its type and address.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A contact method in a configuration file, identified by its type and address.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "ContactMethodInFile")]
 pub struct ContactMethod {
-    /// The channel: `email`, `webhook`, …
+    /// The notification channel, such as `email` or `webhook`.
     #[serde(rename = "type")]
     pub kind: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -113,180 +127,153 @@ pub struct ContactMethod {
     pub country_code: Option<u16>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub send_short_email: bool,
-    /// Proves the sender to the receiver: signs a webhook's bodies, for example. Never exported.
+    /// Authenticates `pd` to the receiver, for example by signing webhook payloads. Never exported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "NotificationRuleInFile")]
 pub struct NotificationRule {
     /// `page` (the default), `acknowledged`, `resolved`, `shift_start`, `shift_end` or `handoff`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<String>,
-    /// Of incidents; shifts have none.
+    /// The incident urgency that the rule applies to. Not allowed in shift rules.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub urgency: String,
-    /// The label of a contact method, or its type and address: `sms +49 151 1`.
+    /// The label of a contact method, or its type and address, such as `sms +49 151 1`.
     pub contact_method: String,
-    /// After the page: `5m`.
+    /// How long after the page to notify the user, such as `5m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<DurationValue>,
-    /// Before the shift starts or ends: `1d`.
+    /// How long before the shift starts or ends to notify the user, such as `1d`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<DurationValue>,
 }
 
-/// Identified by its name. Schedules and escalation policies name their teams.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A team in a configuration file, identified by its name. Schedules and escalation policies list the teams
+/// that they belong to.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "TeamInFile")]
 pub struct Team {
     pub name: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
+    /// The name of its parent team.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<Vec<Member>>,
-    /// So long before each shift, its user gets a test page: `4h`.
+    /// How long before each shift the incoming user receives a test page, such as `4h`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_before_shift: Option<DurationValue>,
 }
 
-/// Identified by its name.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A team channel in a configuration file, identified by its name.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "TeamChannelInFile")]
 pub struct TeamChannel {
     pub name: String,
-    /// `slack`, `email`, …
+    /// The channel type, such as `slack` or `email`.
     #[serde(rename = "type")]
     pub kind: String,
     pub address: String,
     /// The access token of an ntfy topic. Never exported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
+    /// The names of the schedules whose handoffs are announced here.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub handoffs: Vec<String>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "MemberInFile")]
 pub struct Member {
-    /// An e-mail address.
+    /// The user's email address.
     pub user: String,
     /// `manager` (the default), `responder` or `observer`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
 }
 
-/// Identified by its name.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A schedule in a configuration file, identified by its name.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "ScheduleInFile")]
 pub struct Schedule {
     pub name: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     pub time_zone: String,
-    /// Names of its teams.
+    /// The names of the teams that the schedule belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub teams: Option<Vec<String>>,
-    /// From the lowest to the highest.
+    /// The layers, from lowest to highest precedence.
     #[serde(default)]
     pub layers: Vec<Layer>,
 }
 
-/// Identified by its name; layers of the same name by their order.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A schedule layer, identified by its name. Layers with the same name are matched by their order.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "LayerInFile")]
 pub struct Layer {
     pub name: String,
-    /// E-mail addresses.
+    /// The email addresses of the users, in rotation order.
     pub users: Vec<String>,
-    /// When a turn of the first user starts: local time, or with an offset.
+    /// The start of one of the first user's shifts, in local time or with a UTC offset.
     pub rotation_start: String,
-    /// Length of a turn: `7d`.
+    /// The length of a shift, such as `7d`.
     pub turn: DurationValue,
-    /// When it takes effect. Default: unchanged, or now if it is new.
+    /// When the layer takes effect. Default: unchanged for an existing layer, or now for a new one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
-    /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday.
+    /// Whether only Monday to Friday count toward a shift's length. Weekends belong to Friday's shift.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub working_days: bool,
-    /// Of its times and restrictions. Default: the schedule's.
+    /// The time zone for the layer's times and restrictions. Default: the schedule's time zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "RestrictionInFile")]
 pub struct Restriction {
-    /// `monday`. Default: every day.
+    /// The day of the week, such as `monday`. Default: every day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub day: Option<String>,
-    /// `09:00`
+    /// The start time, such as `09:00`.
     pub start: String,
-    /// `8h`
+    /// How long the layer is active, such as `8h`.
     pub duration: DurationValue,
 }
 
-/// Identified by its name.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A service in a configuration file, identified by its name. Omitted lists are left unchanged, and other
+/// omitted fields are reset to their defaults.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Policy {
-    pub name: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub description: Option<String>,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub num_loops: u8,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub hand_off_always: bool,
-    /// Names of its teams.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub teams: Option<Vec<String>>,
-    #[serde(default)]
-    pub levels: Vec<Level>,
-}
-
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Level {
-    /// How long to wait for an acknowledgement.
-    pub delay: DurationValue,
-    pub targets: Vec<Target>,
-    /// Names of the team channels in which it posts.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub channels: Vec<String>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub round_robin: bool,
-}
-
-/// Either a user or a schedule.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Target {
-    /// An e-mail address.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub user: Option<String>,
-    /// A name.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub schedule: Option<String>,
-}
-
-/// Identified by its name. An omitted field gets its default, except for lists.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[schemars(rename = "ServiceInFile")]
 pub struct Service {
     pub name: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disabled: bool,
-    /// A name.
+    /// The name of the escalation policy.
     pub escalation_policy: String,
     /// `high` (the default), `low`, `severity_based`, or `support_hours`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgency: Option<String>,
-    /// For `support_hours`: `high`, `low` or `severity_based`.
+    /// The urgency during support hours if `urgency` is `support_hours`: `high`, `low` or `severity_based`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub during_support_hours: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -306,55 +293,66 @@ pub struct Service {
     pub auto_pause: Option<DurationValue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub support_hours: Option<SupportHours>,
-    /// New urgency of open incidents when support hours start or end: `high` or `low`.
+    /// The new urgency of open incidents when support hours start: `high` or `low`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgency_at_start: Option<String>,
+    /// The new urgency of open incidents when support hours end: `high` or `low`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgency_at_end: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grouping: Option<Grouping>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub depends_on: Option<Vec<SupportingService>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub integrations: Option<Vec<Integration>>,
+    /// Unchanged if omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub orchestration: Option<Orchestration>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub event_rules: Option<Vec<Rule>>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "SupportHoursInFile")]
 pub struct SupportHours {
     pub time_zone: String,
-    /// `monday` …
+    /// The days of the week, such as `monday`.
     pub days: Vec<String>,
     pub start: String,
     pub end: String,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Grouping {
-    /// Default: group by time alone.
+    /// The fields to group alerts by. If omitted, alerts are grouped by time only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fields: Option<Vec<String>>,
-    /// Whether one equal field suffices, rather than all.
+    /// Whether to group alerts if any of the fields match, instead of all of them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub any: bool,
-    /// Default: until the incident is resolved; with fields: a day.
+    /// The grouping window. Default: one day if `fields` is set, otherwise until the incident is resolved.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within: Option<DurationValue>,
 }
 
-/// Identified by its key, or by its name if it has none.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// An integration in a configuration file, identified by its key, or by its name if `key` is omitted.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "IntegrationInFile")]
 pub struct Integration {
     pub name: String,
-    /// PagerDuty's types. Default: Events API V2.
+    /// A vendor's name or ID. Unchanged if omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vendor: Option<String>,
+    /// A PagerDuty integration type. Default: the vendor's type, or Events API v2 if there is no vendor.
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// Generated if omitted.
+    /// The routing key. Generated if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// What its sender signs with; never exported. An empty text removes it.
+    /// The secret that the alert source signs requests with. Never exported. An empty string removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
     /// Unchanged if omitted.
@@ -362,17 +360,18 @@ pub struct Integration {
     pub settings: Option<pd_base::integration::settings::Settings>,
 }
 
-/// Identified by its name.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A heartbeat in a configuration file, identified by its name.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "HeartbeatInFile")]
 pub struct Heartbeat {
     pub name: String,
-    /// A name; fixed once the heartbeat exists.
+    /// The name of the service. It cannot be changed after the heartbeat is created.
     pub service: String,
     /// Expected time between two pings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period: Option<DurationValue>,
-    /// Default: a tenth of the period, at least a minute.
+    /// How late a ping can be. Default: 10% of `period` but at least a minute, or five minutes with `cron`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace: Option<DurationValue>,
     /// Time allowed from a start ping to the end of the run. Default: unlimited.
@@ -381,22 +380,22 @@ pub struct Heartbeat {
     /// Unchanged if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<bool>,
-    /// Generated if omitted.
+    /// The key that authenticates pings. Generated if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// When pings are expected, instead of a period: `0 6-23 * * *`.
+    /// A cron expression for when pings are expected, such as `0 6-23 * * *`. Used instead of `period`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cron: Option<String>,
-    /// Of `cron`. Default: UTC.
+    /// The time zone for `cron`. Default: UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Rule {
     pub name: String,
-    /// Default: always.
+    /// The condition that an event must match. If omitted, the rule matches every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -409,29 +408,29 @@ pub struct Rule {
     pub suppress: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pause: Option<DurationValue>,
-    /// The name of a service; global rules only.
+    /// The name of the service to route the event to. Only allowed in global rules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub route: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub severity: Option<String>,
-    /// `P1` …
+    /// The name of a priority, such as `P1`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub set: BTreeMap<String, String>,
-    /// Only record what it would do.
+    /// Run the rule in shadow mode, which records what it would do without applying its actions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
 }
 
-/// Identified by its description.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A maintenance window in a configuration file, identified by its description.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Window {
     pub description: String,
-    /// By name.
+    /// The names of the services that the window covers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -444,7 +443,7 @@ pub struct Window {
     pub weekly: Option<Weekly>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Weekly {
     pub time_zone: String,
@@ -453,18 +452,4 @@ pub struct Weekly {
     pub duration: DurationValue,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
-}
-
-/// `90s`, `5m`, `8h`, `7d`, `1h 30m`, or a number of seconds.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-#[serde(untagged)]
-pub enum DurationValue {
-    Seconds(u64),
-    Text(String),
-}
-
-impl Default for DurationValue {
-    fn default() -> Self {
-        Self::Seconds(0)
-    }
 }

@@ -5,25 +5,29 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::value::RawValue;
 
-/// The body of `POST /v2/enqueue`. Only the types are checked.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+/// The body of `POST /v2/enqueue`. This schema describes only the field types, and the server validates the
+/// values.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Enqueue<'a> {
-    /// 32 letters or digits.
+    /// The integration's routing key, which consists of 32 letters or digits.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub routing_key: Option<Text<'a>>,
     /// `trigger`, `acknowledge` or `resolve`.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub event_action: Option<Text<'a>>,
-    /// At most 255 characters. Some senders send a number.
+    /// Identifies the alert for deduplication. Keys longer than 255 characters are shortened. A number is
+    /// also accepted.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none", deserialize_with = "text_or_number")]
     pub dedup_key: Option<Text<'a>>,
-    /// Required for triggers.
+    /// The details of a trigger event. If the summary, source or severity is missing, the server assumes a
+    /// value.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub payload: Option<Payload<'a>>,
-    /// The sending program.
+    /// The name of the monitoring tool that sent the event.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub client: Option<Text<'a>>,
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
@@ -32,14 +36,14 @@ pub struct Enqueue<'a> {
     pub links: Option<Vec<Link<'a>>>,
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub images: Option<Vec<Image<'a>>>,
-    /// The values that a server assumed when it rewrote an incomplete event; senders do not set it.
+    /// The values that the server assumed when it completed an incomplete event. Clients should not set this.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub pd_assumed: Option<Text<'a>>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Payload<'a> {
-    /// One line, at most 1024 characters.
+    /// A one-line description of the problem. Lists and notifications show up to 1,024 characters.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<Text<'a>>,
     /// The affected system.
@@ -48,24 +52,25 @@ pub struct Payload<'a> {
     /// `critical`, `error`, `warning` or `info`.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub severity: Option<Text<'a>>,
-    /// ISO 8601.
+    /// When the problem was detected, in ISO 8601 format.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<Text<'a>>,
     /// The affected part of the source.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub component: Option<Text<'a>>,
-    /// What the source belongs to.
+    /// The logical group that the source belongs to.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub group: Option<Text<'a>>,
     /// The kind of event.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub class: Option<Text<'a>>,
-    /// Any JSON.
+    /// Additional details, as any JSON value.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub custom_details: Option<&'a RawValue>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "EventLink")]
 pub struct Link<'a> {
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub href: Option<Text<'a>>,
@@ -73,11 +78,11 @@ pub struct Link<'a> {
     pub text: Option<Text<'a>>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Image<'a> {
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub src: Option<Text<'a>>,
-    /// Where a click on the image leads.
+    /// The URL that the image links to.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub href: Option<Text<'a>>,
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
@@ -85,7 +90,8 @@ pub struct Image<'a> {
 }
 
 /// Text that is borrowed from the body unless it had to be unescaped.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, JsonSchema)]
+#[schemars(inline, description = "")]
 pub struct Text<'a>(pub Cow<'a, str>);
 
 impl Text<'_> {
@@ -169,16 +175,16 @@ fn text_or_number<'de: 'a, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<
     deserializer.deserialize_option(Nullable)
 }
 
-/// The response to an event: its dedup key, or why it was refused.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The response to an event, which contains either its dedup key or the reasons why it was rejected.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EventResponse {
     /// `success`, `invalid event`, `unrecognized object`, `throttle exceeded` or `retry later`.
     pub status: String,
     pub message: String,
-    /// Only with success.
+    /// Present only if the event was accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dedup_key: Option<String>,
-    /// Always a list of strings, and only without success.
+    /// Why the event was rejected. Present only on failure, and always a list of strings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<String>,
 }

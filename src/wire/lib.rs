@@ -1,9 +1,14 @@
-//! Data types of the HTTP API, as the server writes them and its clients read them.
+//! The endpoints and data types of the HTTP API, as the server writes them and its clients read them.
 //!
 //! It knows no rules and no I/O, so that a change of the domain cannot change the API unnoticed.
 
+pub mod buffer;
 pub mod configuration;
+pub mod endpoint;
+pub mod endpoints;
 pub mod event;
+pub mod openapi;
+pub mod param;
 pub mod rest;
 pub mod status;
 pub mod stream;

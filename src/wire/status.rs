@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::buffer::Buffer;
 use super::rest::envelope::named;
 use super::tolerant::or_default;
 
@@ -17,224 +19,237 @@ const REPORT_AGE_MAX: Duration = Duration::from_secs(60);
 /// Marks a response from a server that could not check the store for newer data. The value is the data's age in seconds.
 pub const STALE_HEADER: &str = "pd-stale-seconds";
 
-/// `GET /health`: whether the server can page.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Marks a response to an event that is only in the server's outage buffer so far. The value is `true`.
+pub const BUFFERED_HEADER: &str = "pd-buffered";
+
+/// The result of `GET /health`, which reports whether the server can page.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Health {
-    /// The status code is 200 if true, 503 if not.
+    /// Whether the server can page. By default, `GET /health` returns 200 if it can and 503 if it cannot.
     pub ready: bool,
-    /// What prevents it, each with what to do about it; empty if nothing does.
+    /// The reasons why the server cannot page, each with a suggested fix. Empty if the server is ready.
     pub why_not: Vec<String>,
 }
 
 /// Status of one process.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Process {
     #[serde(flatten)]
     pub health: Health,
-    /// Whether it stores events, even if only other servers can page for them. Reported since 0.4.0.
+    /// Whether the server is storing events, even if only other servers can page for them. Reported since
+    /// version 0.4.0.
     pub accepts_events: bool,
-    /// Whether this is its last report, written during a clean shutdown.
+    /// The start of the current uninterrupted period of accepting events, in ISO 8601 format.
+    pub accepting_since: Option<String>,
+    /// Whether this is the server's final report, written during a clean shutdown.
     pub has_exited: bool,
     pub version: String,
-    /// Newest format of stored data that it supports; 0: the first release, which does not report it.
+    /// The newest storage format that the server supports. 0 for the first release, which does not report it.
     pub newest_format: u16,
     pub node: String,
-    /// Id of the process, new at every start.
+    /// The ID of the server process, which changes on every start.
     pub process: String,
-    /// ISO 8601.
+    /// When the process started, in ISO 8601 format.
     pub started_at: String,
     pub stages: Vec<Stage>,
     pub stores: Vec<Store>,
     pub load: Load,
     pub jobs: Vec<Job>,
-    /// Those that send messages.
+    /// The status of each notification provider.
     pub providers: Vec<Provider>,
-    /// Problems that need attention although the process is ready.
+    /// Problems that need attention but do not prevent the server from paging.
     pub hints: Vec<String>,
-    /// Null: a release that does not report them.
+    /// Null if the server runs a version that does not report safeguards.
     pub safeguards: Option<Safeguards>,
+    /// The server's outage buffer. Null if it has none.
+    pub buffer: Option<Buffer>,
 }
 
-/// What a process has against failures that it cannot page for itself.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A server's safeguards against failures that it cannot page anyone about.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Safeguards {
-    /// Whether another system would miss it.
+    /// Whether the server sends heartbeats to an external monitor, which can detect that it is down.
     pub has_heartbeat: bool,
-    /// Whether its clock is compared with another.
+    /// Whether the server checks its clock against an external source.
     pub compares_clock: bool,
-    /// Null on Cassandra before 0.4.0.
+    /// Whether backups are scheduled. Null on Cassandra before version 0.4.0.
     pub makes_backups: Option<bool>,
-    /// ISO 8601, like the next.
+    /// When the most recent backup was made, in ISO 8601 format.
     pub last_backup_at: Option<String>,
-    /// When the first of its certificates ends.
+    /// The earliest expiration time of the server's TLS certificates, in ISO 8601 format.
     pub certificate_until: Option<String>,
 }
 
-/// A provider of messages, such as a mail relay or Twilio.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A notification provider, such as an SMTP relay or Twilio.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Provider {
-    /// `email`, `sms`, …
+    /// The notification channel, such as `email` or `sms`.
     pub channel: String,
-    /// As in the configuration.
+    /// The provider's name in the server configuration.
     pub name: String,
-    /// Why it did not accept the last message; null: no problem is known.
+    /// Why the provider did not accept the most recent notification, or null if there is no known problem.
     #[serde(default)]
     pub problem: Option<String>,
-    /// What an administrator has to change; null: waiting helps, or nothing is known.
+    /// How an administrator can fix the problem. Null if the problem is temporary or no fix is known.
     #[serde(default)]
     pub todo: Option<String>,
 }
 
-/// Progress of a stage.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The progress of one stage of the processing pipeline.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "PipelineStage")]
 pub struct Stage {
-    /// `incidents`, `notify`, `archive`, …
+    /// The name of the stage, such as `incidents`, `notify` or `archive`.
     pub name: String,
-    /// The next slot of its journal.
+    /// The position of the next entry in the stage's append-only log.
     pub position: u64,
-    /// Age of the oldest pending work, in seconds; 0: nothing is pending.
+    /// The age of the oldest pending work in seconds, or 0 if nothing is pending.
     pub oldest_undone_seconds: f64,
-    /// Number of inputs that are known to wait.
+    /// The number of events, commands and other inputs that the stage has read but not yet processed.
     pub backlog: u64,
-    /// Whether this process appends, rather than follows.
+    /// Whether this server is actively running the stage, as opposed to only replicating its state.
     pub working: bool,
-    /// What this process does, of several: `consuming`, `timers`, `sending email`, …; null: it is the only one, and
-    /// does everything.
+    /// The tasks that this server performs in a cluster, such as `consuming`, `timers` or `sending email`.
+    /// Null for a standalone server, which performs all of them.
     #[serde(default)]
     pub works_on: Option<Vec<String>>,
-    /// Maximum age of its replica in seconds; null: this process is the only one.
+    /// An upper bound on this server's replication lag, in seconds. Null for a standalone server.
     #[serde(default)]
     pub replica_age_seconds: Option<f64>,
-    /// Why it has stopped; null: it has not.
+    /// Why the stage has stopped, or null if it is running.
     #[serde(default)]
     pub stopped: Option<String>,
 }
 
-/// The intake queue, and the overload of the process.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The state of a server's intake queue, and whether the server is overloaded.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Load {
-    /// `none`, `busy` (reads are limited) or `overloaded` (events are refused, or nearly).
+    /// `none`, `busy` (reads are throttled) or `overloaded` (events are being throttled, or are about to be).
     pub pressure: String,
-    /// Events that wait to be stored, and their current limit.
+    /// The number of events that are waiting to be stored.
     pub waiting: u64,
+    /// The current limit on `waiting`.
     pub waiting_max: u64,
-    /// The same in bytes.
+    /// The total size of the events that are waiting to be stored, in bytes.
     pub waiting_bytes: u64,
+    /// The current limit on `waiting_bytes`.
     pub waiting_bytes_max: u64,
-    /// Stored events that the stages have not processed, and their limit; both 0 if not measured.
+    /// The number of stored events that have not been processed yet, or 0 if this is not measured.
     #[serde(default)]
     pub undone: u64,
+    /// The limit on `undone`, or 0 if it is not measured.
     #[serde(default)]
     pub undone_max: u64,
-    /// Events stored per second, while any are waiting.
+    /// The throughput in events stored per second, measured while events are waiting.
     pub per_second: f64,
-    /// Events refused for overload since the process started.
+    /// The number of events that were throttled because of overload since the process started.
     pub refused: u64,
-    /// Events that were not stored because their senders had disconnected, or were told to retry.
+    /// The number of events that were not stored because the client had disconnected or had already been
+    /// asked to retry.
     pub dropped: u64,
-    /// Current duration of an append; null: there was none lately.
+    /// The current database write latency in seconds, or null if there were no recent writes.
     #[serde(default)]
     pub append_seconds: Option<f64>,
-    /// Usual duration of an append; null: there was none yet.
+    /// The typical database write latency in seconds, or null if there have been no writes yet.
     #[serde(default)]
     pub usual_append_seconds: Option<f64>,
 }
 
-/// Status of a background job.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The status of a background job. Each run is called a round, and is divided into steps.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Job {
     pub name: String,
-    /// The pause between two rounds, in seconds.
+    /// The interval between rounds, in seconds.
     pub every_seconds: f64,
     /// Successful rounds since the process started.
     pub rounds: u64,
-    /// Steps since the process started.
+    /// The number of steps completed since the process started.
     pub steps: u64,
-    /// Steps of the current round, or of the last one.
+    /// The number of steps completed in the current or most recent round.
     pub round_steps: u64,
-    /// ISO 8601; null: there was none.
+    /// When the most recent step ran, in ISO 8601 format. Null if no step has run yet.
     #[serde(default)]
     pub last_step_at: Option<String>,
     pub last_step_seconds: f64,
-    /// How long the store rested after the last step.
+    /// How long the job paused after the most recent step to limit database load, in seconds.
     pub rest_seconds: f64,
-    /// ISO 8601; null: a round is running.
+    /// When the next round starts, in ISO 8601 format. Null while a round is running.
     #[serde(default)]
     pub next_round_at: Option<String>,
-    /// Why it is idle although there is work to do; null: there is none, or it works.
+    /// Why the job is waiting even though it has work to do. Null if it is running or has no work.
     #[serde(default)]
     pub waits_for: Option<String>,
-    /// Why its last round failed; null: it did not.
+    /// Why the most recent round failed, or null if it did not fail.
     #[serde(default)]
     pub failure: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Store {
-    /// What it is used for: `doors`, `incidents`, `notify`, `archive`.
+    /// What the store holds: `doors` (incoming events and commands), `incidents`, `notify` or `archive`.
     pub name: String,
-    /// Without passwords.
+    /// The store's URL, without passwords.
     pub url: String,
-    /// What is wrong with it; null: nothing.
+    /// The store's current error, or null if it is healthy.
     #[serde(default)]
     pub error: Option<String>,
-    /// Number of further nodes, whichever they are, that may fail before the store stops; null: it is not a cluster, or
-    /// the number is unknown.
+    /// How many more nodes can fail, in the worst case, before the store loses quorum. Null if the store is
+    /// not a cluster or the number is unknown.
     #[serde(default)]
     pub margin: Option<i64>,
-    /// Empty if it is not a cluster.
+    /// The nodes of the cluster. Empty if the store is not a cluster.
     #[serde(default)]
     pub nodes: Vec<StoreNode>,
-    /// The host of PostgreSQL that is in use.
+    /// The PostgreSQL host that is currently in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<String>,
-    /// Why what it accepts is less safe than was declared.
+    /// Why accepted events are less durable than the server configuration requires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub risk: Option<String>,
 }
 
-/// A node of a store's cluster.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A node of a database cluster.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct StoreNode {
     pub address: String,
     pub datacenter: String,
-    /// Whether it answered the last check.
+    /// Whether the node responded to the most recent health check.
     pub up: bool,
-    /// Its release; null: unknown.
+    /// The node's database version, or null if unknown.
     #[serde(default)]
     pub version: Option<String>,
-    /// Milliseconds that its clock is ahead of this process's; null: unknown.
+    /// How far the node's clock is ahead of this server's, in milliseconds. Null if unknown.
     #[serde(default)]
     pub ahead_ms: Option<i64>,
 }
 
-/// A process of the installation, as it last reported itself.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The most recent status report from one server in the installation.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ProcessReport {
     #[serde(flatten, deserialize_with = "or_default")]
     pub process: Process,
-    /// When it reported, ISO 8601.
+    /// When the server made this report, in ISO 8601 format.
     pub told_at: String,
 }
 
-/// `GET /status`: the process, and what its replica of the installation shows.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The result of `GET /status`, which contains this server's status and its view of the whole installation.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Status {
     #[serde(flatten, deserialize_with = "or_default")]
     pub process: Process,
-    /// The process's clock, ISO 8601 with milliseconds.
+    /// The current time on the server's clock, in ISO 8601 format with milliseconds.
     pub now: String,
     pub incidents: IncidentCounts,
-    /// The format of stored data that the installation uses.
+    /// The storage format version that the installation uses.
     pub format: u16,
-    /// All processes of the installation, this one included; empty where there can only be one.
+    /// All servers in the installation, including this one. Empty for a standalone server.
     pub processes: Vec<ProcessReport>,
-    /// Doors that are consumed.
+    /// The intake logs that are being processed.
     pub doors: Vec<Door>,
     pub quarantine: Quarantine,
 }
@@ -274,6 +289,26 @@ impl Status {
         self.process.health.ready || self.process.stores.iter().all(|store| store.error.is_none())
     }
 
+    /// This server's providers, with the problems that other servers have found: only the sending server notices one.
+    pub fn providers(&self) -> Vec<Provider> {
+        let mut providers = self.process.providers.clone();
+        let others = running(&self.processes, self.time())
+            .filter(|process| !process.has_exited && process.node != self.process.node);
+        for reported in
+            others.flat_map(|process| &process.providers).filter(|provider| provider.problem.is_some())
+        {
+            let known = providers
+                .iter_mut()
+                .find(|known| known.channel == reported.channel && known.name == reported.name);
+            match known {
+                Some(known) if known.problem.is_none() => *known = reported.clone(),
+                Some(_) => {}
+                None => providers.push(reported.clone()),
+            }
+        }
+        providers
+    }
+
     /// Why `pd store upgrade` would fail.
     pub fn upgrade_blocker(&self) -> Option<String> {
         upgrade_blocker(self.target_format(), &self.processes, self.time())
@@ -310,56 +345,57 @@ fn running(reports: &[ProcessReport], now: Timestamp) -> impl Iterator<Item = &P
         .map(|report| &report.process)
 }
 
-/// `PUT /format`: the format of stored data that the installation uses from then on.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The body of `PUT /format`, which sets the storage format version that the installation uses from now on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Format {
     pub version: u16,
 }
 
 named! { Format: "format", "formats"; }
 
-/// Number of incidents outside the archive.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Incident counts. Except for `opened`, they exclude archived incidents.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct IncidentCounts {
     pub triggered: u64,
     pub acknowledged: u64,
-    /// Nobody is paged for the time being.
+    /// The number of open incidents that are held and are not paging anyone.
     #[serde(default)]
     pub held: u64,
-    /// Resolved, and not yet in the archive.
+    /// The number of resolved incidents that have not been archived yet.
     pub resolved: u64,
-    /// Total number ever opened.
+    /// The total number of incidents ever opened.
     pub opened: u64,
 }
 
-/// A door that the stages read.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// An intake log, where one server process stores incoming events and commands before they are processed.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "IntakeLog")]
 pub struct Door {
     pub door: String,
-    /// The process that opened it.
+    /// The ID of the server process that opened the log.
     pub process: String,
-    /// ISO 8601.
+    /// When the log was opened, in ISO 8601 format.
     pub opened_at: String,
 }
 
-/// Inputs that the rules could not process.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Events and commands that were quarantined because processing them failed.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Quarantine {
-    /// Total number ever.
+    /// The total number of events and commands ever quarantined.
     pub total: u64,
-    /// The last ones, newest first; at most 10.
+    /// The 10 most recent entries, newest first.
     #[serde(default)]
     pub last: Vec<Quarantined>,
 }
 
-/// An input that the rules could not process.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// An event or command that was quarantined because processing it failed.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Quarantined {
-    /// Where it is kept: door, position and index.
+    /// The storage address, which consists of the intake log's ID, a position and an index.
     pub address: String,
-    /// Whether it is a command rather than an event.
+    /// Whether the entry is a command rather than an event.
     pub command: bool,
     pub reason: String,
-    /// ISO 8601.
+    /// When the entry was quarantined, in ISO 8601 format.
     pub at: String,
 }

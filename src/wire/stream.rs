@@ -4,6 +4,7 @@
 //! incident), then `synced`, then changes. Each event is complete and replaces what was known under its id. An event's
 //! `id` confirms that everything up to there was sent; send it as `Last-Event-ID` to resume.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -45,3 +46,8 @@ pub struct Traffic {
     /// Events accepted in each of the last 60 minutes, the newest last.
     pub events: Vec<u64>,
 }
+
+/// A stream of server-sent events, as described in `docs/reference/change-stream.md`.
+#[derive(Clone, Debug, JsonSchema)]
+#[schemars(inline, extend("contentMediaType" = "text/event-stream"))]
+pub struct EventStream(pub String);

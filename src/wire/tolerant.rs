@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use schemars::JsonSchema;
 use serde::de::value::{MapDeserializer, SeqDeserializer, StrDeserializer};
 use serde::de::{DeserializeOwned, IntoDeserializer, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, forward_to_deserialize_any};
@@ -27,12 +28,13 @@ pub(crate) fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Defaul
     Ok(T::deserialize(&json).or_else(|_| read(&json)).unwrap_or_default())
 }
 
-/// A value of an enum in a response, where another server may have more of them.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+/// An enum value in a response. Other servers or versions may return values that are not listed here.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, JsonSchema)]
 #[serde(untagged)]
+#[schemars(rename = "{E}OrUnknown")]
 pub enum OrUnknown<E> {
     Known(E),
-    /// Empty if the field is missing.
+    /// A value that is not listed. Empty if the field is missing.
     Unknown(String),
 }
 

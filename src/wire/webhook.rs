@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::rest;
@@ -132,8 +133,7 @@ pub struct Incident {
     pub priority: Option<Reference>,
     /// `high` or `low`.
     pub urgency: String,
-    /// Always null; receivers expect the field.
-    pub conference_bridge: Option<Reference>,
+    pub conference_bridge: Option<crate::rest::incident::ConferenceBridge>,
     /// Always null; receivers expect the field.
     pub resolve_reason: Option<Reference>,
     pub incident_type: IncidentType,
@@ -173,99 +173,119 @@ pub struct Reference {
     pub kind: String,
 }
 
-/// A subscription to events of incidents.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A webhook subscription to incident events.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(rename = "WebhookSubscription")]
 pub struct Subscription {
     #[serde(flatten)]
     pub head: rest::reference::Reference,
-    /// Whether it gets events.
+    /// Whether events are delivered to this subscription.
     pub active: bool,
     pub description: String,
     pub delivery_method: DeliveryMethod,
-    /// Types of events, such as `incident.triggered`.
+    /// The event types to deliver, such as `incident.triggered`.
     pub events: Vec<String>,
     pub filter: Filter,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct DeliveryMethod {
     pub id: String,
     /// Always `http_delivery_method`.
     #[serde(rename = "type")]
     pub kind: String,
     pub url: String,
-    /// Their values are hidden.
+    /// Additional HTTP headers to send. Their values are redacted.
     pub custom_headers: Vec<Header>,
-    /// Signs the events. Only the answer to the creation has it.
+    /// The secret used to sign payloads. Returned only when the subscription is created.
     pub secret: Option<String>,
-    /// Whether it gets no events for now, because its receiver has failed.
+    /// Whether delivery is temporarily suspended because requests to the receiver have failed.
     pub temporarily_disabled: bool,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Header {
     pub name: String,
     #[serde(default)]
     pub value: String,
 }
 
-/// Whose incidents a subscription gets.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Selects the incidents that a subscription receives events for.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "WebhookFilter")]
 pub struct Filter {
     /// `account_reference`, `service_reference` or `team_reference`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Of the service or the team.
+    /// The ID of the service or team.
     #[serde(default)]
     pub id: Option<String>,
 }
 
-/// The request to create or change a subscription.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A request to create or update a webhook subscription.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct SubscriptionUpdate {
+    /// PagerDuty requires it; `pd` ignores it.
+    #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub active: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivery_method: Option<DeliveryMethodUpdate>,
-    /// Default: all.
+    /// The event types to deliver. Default: all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub filter: Option<Filter>,
+    pub filter: Option<FilterUpdate>,
+    /// Not supported; must be null.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oauth_client_id: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Selects the incidents that a subscription receives events for. It has the same fields as `WebhookFilter`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct FilterUpdate {
+    #[serde(rename = "type")]
+    pub kind: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct DeliveryMethodUpdate {
+    /// PagerDuty requires it; `pd` ignores it.
+    #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
-    /// All of them.
+    /// Replaces all custom headers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom_headers: Option<Vec<Header>>,
-    /// Generated for a new subscription that has none.
+    /// The secret used to sign payloads. Generated if omitted when creating a subscription.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }
 
 rest::envelope::named! { Kind::Webhook: Subscription, SubscriptionUpdate; }
 
-/// A subscription in a configuration file, identified by its description. Without a service or a team, it gets events
-/// of all incidents.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A webhook subscription in a configuration file, identified by its description. If neither `service` nor
+/// `team` is set, it receives events for all incidents.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WebhookInFile {
     #[serde(default)]
     pub description: String,
     pub url: String,
-    /// A name.
+    /// The name of the service whose incident events are delivered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<String>,
-    /// A name.
+    /// The name of the team whose incident events are delivered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<String>,
-    /// Default: all.
+    /// The event types to deliver. Default: all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<String>>,
     /// Unchanged if omitted.
@@ -274,7 +294,7 @@ pub struct WebhookInFile {
     /// Never exported, and unchanged if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub custom_headers: Option<BTreeMap<String, String>>,
-    /// Signs the events. Never exported, and unchanged if omitted.
+    /// The secret used to sign payloads. Never exported, and unchanged if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
 }

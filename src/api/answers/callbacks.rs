@@ -13,7 +13,7 @@ use crate::rest::context::Api;
 use crate::rest::error::Error;
 use crate::rest::links::Links;
 
-const BODY_BYTES_MAX: usize = 64 * 1024;
+const BODY_BYTES_MAX: usize = pd_wire::endpoint::BodyLimit::Small.bytes();
 
 /// `GET` and `POST /answers/{provider}`
 pub(crate) async fn receive(
@@ -23,13 +23,13 @@ pub(crate) async fn receive(
 ) -> Response {
     let deps = &api.deps;
     let Some(provider) = deps.callbacks.iter().find(|provider| provider.name() == name) else {
-        return Error::not_found(format!("no provider `{name}` is configured")).into_response();
+        return Error::not_found(format!("provider `{name}` is not configured")).into_response();
     };
     let (head, body) = request.into_parts();
     let Ok(body) =
         Limited::new(body, BODY_BYTES_MAX).collect().await.map(http_body_util::Collected::to_bytes)
     else {
-        return Error::invalid("the body could not be read, or is too long").into_response();
+        return Error::invalid("request body is unreadable or too large").into_response();
     };
     let links = Links::of(&deps.settings, &head.uri, &head.headers);
     let path = head.uri.path_and_query().map_or("", http::uri::PathAndQuery::as_str);
@@ -38,15 +38,15 @@ pub(crate) async fn receive(
     let received = match provider.read(&callback) {
         Ok(received) => received,
         Err(CallbackError::Forged) => {
-            tracing::warn!(provider = name, "callback with an invalid signature refused");
-            let hint = "the signature does not fit: `public_url` must be the address that the provider calls";
+            tracing::warn!(provider = name, "rejected callback with an invalid signature");
+            let hint = "invalid signature; `public_url` must match the URL that the provider calls";
             return Error::denied(hint).into_response();
         }
         Err(CallbackError::Invalid(reason)) => return Error::invalid(reason).into_response(),
     };
     let mut said = Vec::with_capacity(received.len());
     for received in &received {
-        match deps.answers.receive(received).await {
+        match deps.answers().receive(received).await {
             Ok(handled) => said.extend(deps.reply(received, &handled).await),
             // The provider tries again, or the user does.
             Err(error) => return Error::from(error).into_response(),

@@ -12,11 +12,12 @@ use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
 use serde::Deserialize;
 
-use super::page::{SCAN_TIME, are_too_many, done, is_known, notice};
-use super::page_content::Notice;
+use super::page::{SCAN_TIME, are_too_many, done, is_known};
+use crate::html::Notice;
+use crate::html::notice;
 use crate::rest::context::Api;
 
-const BUTTON: &str = "Take it";
+const BUTTON: &str = "Accept";
 
 #[derive(Deserialize)]
 struct Pressed {
@@ -55,7 +56,7 @@ pub(crate) async fn accept(
     if may_be_scanner && !is_sure {
         return notice(
             StatusCode::OK,
-            &again("Not done yet", "Tap once more: programs that check messages press buttons, too."),
+            &again("Tap again to confirm", "This extra step stops link scanners from acting on your behalf."),
         );
     }
     let actor = Actor { user: Some(reader), token: None };
@@ -65,7 +66,7 @@ pub(crate) async fn accept(
             notice(StatusCode::CONFLICT, &Notice::new("Nothing was done", format!("{why}.")))
         }
         Err(_) => {
-            let text = "The server could not confirm it. Tap to try again.";
+            let text = "The server could not confirm your response. Tap to try again.";
             notice(StatusCode::SERVICE_UNAVAILABLE, &again("NOT confirmed", text))
         }
     }
@@ -77,8 +78,8 @@ fn refused(api: &Api, request: &Request) -> Response {
     notice(
         status,
         &Notice::new(
-            "This link does not work",
-            "It is damaged, or has ended. `pd cover list` shows who asks for cover.",
+            "Invalid link",
+            "This link is invalid or has expired. Run `pd cover list` to see open cover requests.",
         ),
     )
 }
@@ -95,18 +96,19 @@ fn standing(api: &Api, state: &State, reader: UserId, cover: &CoverRequest) -> N
         format!("{} in {schedule} {} ({})", name(offer.user), Vec::from_iter(times).join("; "), zone.name());
     match cover.status {
         CoverStatus::Open if remaining.is_empty() => {
-            Notice::new("Nothing to cover", "These shifts are over, or somebody else has them.")
+            Notice::new("Nothing to cover", "These shifts have ended or were reassigned.")
         }
         CoverStatus::Open => {
             let text = format!("{}, you would be on call instead of {what}. {}", name(reader), offer.note);
             Notice { button: Some((BUTTON, Vec::new())), ..Notice::new("Can you cover?", text) }
         }
         CoverStatus::Taken(user) if user == reader => {
-            Notice::new("It is yours", format!("You cover for {what}."))
+            Notice::new("Cover confirmed", format!("You are covering for {what}."))
         }
-        CoverStatus::Taken(user) => {
-            Notice::new("It is taken", format!("{} was first. Nothing changes for you.", name(user)))
-        }
+        CoverStatus::Taken(user) => Notice::new(
+            "Already covered",
+            format!("{} accepted first. Your shifts are unchanged.", name(user)),
+        ),
         CoverStatus::Withdrawn => Notice::new("Nothing to cover", "The request was withdrawn."),
     }
 }

@@ -23,8 +23,8 @@ use pd_domain::notify::limits::{CLAIM_DEADLINE, PROVIDER_TIMEOUT_MAX, REPORT_TIM
 use pd_pipeline::keyring::Keyring;
 use tokio::sync::watch;
 
-use crate::deps::{Commands, SubmitError};
-use crate::sha256_hex;
+use crate::deps::{Commands, Deps, SubmitError};
+use crate::rest::auth::sha256_hex;
 
 /// How long to wait until the incidents stage knows a message, or its outcome.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -51,6 +51,13 @@ pub enum Handled {
     InvalidToken,
     /// A report, or a text that gets no reply.
     Silent,
+}
+
+impl Deps {
+    pub fn answers(&self) -> Intake {
+        let Self { incidents, notify, commands, keyring, clock, .. } = self;
+        Intake::new(incidents.clone(), notify.clone(), commands.clone(), keyring.clone(), clock.clone())
+    }
 }
 
 impl Intake {
@@ -165,7 +172,7 @@ impl Intake {
         if within(&*self.clock, MESSAGE_TIMEOUT, reached).await == Some(true) {
             return Ok(());
         }
-        let reason = "the latest messages are not recorded yet".to_owned();
+        let reason = "the latest notifications have not been recorded yet".to_owned();
         Err(SubmitError::Unavailable { reason, retry_after: MESSAGE_TIMEOUT })
     }
 
@@ -180,7 +187,7 @@ impl Intake {
         let command = Operation::ReceiveAnswer(Box::new(answer));
         let reason = match self.commands.submit(Actor::SERVER, None, command).await? {
             CommandResult::Done(CommandOutput::Answered(result)) => return Ok(*result),
-            CommandResult::Done(_) => "it had an unexpected result".to_owned(),
+            CommandResult::Done(_) => "the command returned an unexpected result".to_owned(),
             CommandResult::Rejected(rejection) => rejection.to_string(),
         };
         Ok(rejected(known.result, &reason))

@@ -19,7 +19,7 @@ impl Replies for Deps {
         Box::pin(async move {
             let refused = |why: String| RejectReason::invalid(StatusCode::BAD_REQUEST, why);
             if self.incidents.borrow().account.is_none() {
-                return Err(RejectReason::unavailable("the state of the incidents is being read"));
+                return Err(RejectReason::unavailable("incident state is still loading"));
             }
             let grant = self
                 .keyring
@@ -27,19 +27,20 @@ impl Replies for Deps {
                 .ok_or_else(|| refused(format!("Nothing was done. {INVALID_TOKEN}")))?;
             let (incidents, text) = (grant.incidents.clone(), own_words(text));
             let has_command = Words::parse(&text).is_some();
-            let result = self.answers.answer(grant, Said::Text(text.into()), id).await;
+            let result = self.answers().answer(grant, Said::Text(text.into()), id).await;
             let result = result.map_err(|error| RejectReason::unavailable(error.to_string()))?;
-            let state = self.answers.state();
+            let state = self.answers().state();
             let waits =
                 |number: &&_| result.user.is_some_and(|user| state.waiting.contains(&(user, **number)));
             match (&result.effect, incidents.iter().find(waits)) {
                 (Effect::Refused(Refusal::NotUnderstood), _) => Err(refused(
-                    "nothing was done: write ack, resolve or a note above the quoted page".to_owned(),
+                    "nothing was done: write ack, resolve, or a note above the quoted text".to_owned(),
                 )),
                 (Effect::Refused(why), _) => Err(refused(nothing_done(why))),
                 (Effect::Applied { done, .. }, Some(number)) if !has_command && done == &[Done::Noted] => {
                     Err(refused(format!(
-                        "Your text was added as a note, but #{number} is not acknowledged: begin your reply with ack or resolve."
+                        "Your reply was added as a note, but #{number} is not acknowledged. Start your \
+                         reply with ack or resolve."
                     )))
                 }
                 (Effect::Applied { .. } | Effect::Tested, _) => Ok(()),

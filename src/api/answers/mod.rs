@@ -10,12 +10,12 @@ pub(super) mod callbacks;
 pub(super) mod cover_page;
 mod intake;
 mod mail;
-pub(super) mod page;
+pub mod page;
 pub(super) mod page_content;
 mod polling;
 mod reply;
 mod ringing;
-pub(crate) mod standing;
+pub mod standing;
 
 pub use intake::{Handled, Intake};
 pub use polling::{Peers, Polling, Wording};

@@ -1,26 +1,31 @@
 //! `/a/TOKEN`: the page behind the link in a message, where its recipient acts without signing in.
 //!
 //! Mail programs and scanners open links, also in real browsers, and some press buttons. So opening the page changes
-//! nothing, in whatever way; only its buttons do, and soon after the message a browser that is not known yet must press
-//! twice.
+//! nothing, in whatever way; only its buttons do, and soon after the message a browser that has neither responded
+//! before nor signed in must press twice.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::html::{failed, notice};
 use axum::extract::{ConnectInfo, Form, FromRequest as _, Path, Request, State as Extract};
 use axum::response::{Html, IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, header};
 use pd_base::encoding::quoted;
 use pd_channels::answers::APP_QUERY;
 use pd_domain::answer::{AnswerResult, Choice, Effect, Refusal, SNOOZE_DEFAULT, Said};
+use pd_domain::id::UserId;
+use pd_domain::token::SessionKind;
 use serde::Deserialize;
 
-use super::page_content::{self, Answerer, Notice};
+use super::page_content::{self, Answerer};
 use super::reply::{INVALID_TOKEN, nothing_done, refusal};
 use super::standing::Reader;
 use crate::deps::SubmitError;
-use crate::html::Reached;
+use crate::html::Notice;
+use crate::html::link_headers;
+use crate::rest::auth::find_by_secret;
 use crate::rest::context::Api;
 use crate::rest::links::Links;
 
@@ -34,6 +39,13 @@ const CLIENT_GROUPS: u64 = 4093;
 /// Marks a browser in which somebody has answered. It permits nothing. The browser returns it for all paths in `/a`.
 const COOKIE: &str = "pd_answered=1";
 const SET_COOKIE: &str = "pd_answered=1; Max-Age=31536000; HttpOnly; SameSite=Lax";
+
+/// The web app's session cookie.
+pub const SESSION_COOKIE: &str = "pd";
+/// With this prefix, browsers accept a cookie only from this very host, and only over HTTPS.
+pub const HOST_PREFIX: &str = "__Host-";
+/// Cookies with the session cookie's name that are tried.
+pub const SAME_NAME_MAX: usize = 8;
 
 /// `GET /a/{token}`
 pub(crate) async fn show(
@@ -70,12 +82,12 @@ impl Pressed {
             "snooze" => (Choice::Snooze(snooze.unwrap_or(SNOOZE_DEFAULT)), "Snooze"),
             "note" => (
                 Choice::Note(self.text.as_deref().filter(|text| !text.trim().is_empty())?.into()),
-                "Add the note",
+                "Add note",
             ),
-            "worth_it" => (Choice::Rate(true), "It was worth it"),
-            "not_worth_it" => (Choice::Rate(false), "It was not worth it"),
-            "join" => (Choice::Join, "I will help"),
-            "decline" => (Choice::Decline, "I cannot help"),
+            "worth_it" => (Choice::Rate(true), "Worth it"),
+            "not_worth_it" => (Choice::Rate(false), "Not worth it"),
+            "join" => (Choice::Join, "Accept"),
+            "decline" => (Choice::Decline, "Decline"),
             _ => return None,
         })
     }
@@ -101,42 +113,45 @@ pub(crate) async fn act(
 ) -> Response {
     if request.uri().query() == Some(APP_QUERY) {
         let (status, text) = act_for_app(&api, &token, request).await;
-        return (status, Reached::ByLink.headers(), [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], text)
-            .into_response();
+        return (status, link_headers(), [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], text).into_response();
     }
     let answerer = match answerer(&api, &token, &request) {
         Ok(answerer) => answerer,
         Err((status, why)) => return notice(status, &why),
     };
-    let (reader, is_known) = (reader(&api, &answerer, &request), is_known(request.headers()));
+    let reader = reader(&api, &answerer, &request);
+    let is_known = is_known(request.headers()) || is_signed_in(&api, request.headers(), answerer.user.id);
     let pressed = Form::<Pressed>::from_request(request, &()).await.ok().map(|Form(pressed)| pressed);
     let Some((pressed, (choice, label))) = pressed.and_then(|it| Some((it.clone(), it.choice()?))) else {
-        let text = "The browser did not send a valid choice. Open the link again.";
+        let text = "Your browser sent an invalid action. Open the link again.";
         return notice(StatusCode::BAD_REQUEST, &Notice::new("Nothing was done", text));
     };
     let is_fresh = api.deps.clock.now().since(answerer.grant.sent_at) < SCAN_TIME;
     if is_fresh && !is_known && pressed.sure.is_none() {
-        let text = "Tap once more: programs that check messages press buttons, too. After this, your browser is known.";
-        let again = Notice { button: Some((label, pressed.fields())), ..Notice::new("Not done yet", text) };
+        let text = "This extra step stops link scanners from acting on your behalf. You only need to do it \
+         once in this browser.";
+        let again =
+            Notice { button: Some((label, pressed.fields())), ..Notice::new("Tap again to confirm", text) };
         return notice(StatusCode::OK, &again);
     }
     let id = pressed
         .form
         .as_ref()
         .map(|form| format!("{}:{form}:{}", answerer.grant.contact_method, key_part(&choice)));
-    match api.deps.answers.answer(answerer.grant.clone(), Said::Choice(choice), id.as_deref()).await {
+    match api.deps.answers().answer(answerer.grant.clone(), Said::Choice(choice), id.as_deref()).await {
         Ok(AnswerResult { effect: Effect::Refused(why), .. }) => {
             page(&api, &answerer, &reader, Some(nothing_done(&why))).await
         }
         Ok(_) => done(&token),
         Err(SubmitError::Pending { .. }) => {
-            let text = "It is not processed yet. Open the link again in a minute, to see how things stand.";
-            notice(StatusCode::ACCEPTED, &Notice::new("Your answer is stored", text))
+            let text = "Your response is still being processed. Open the link again in a minute to check.";
+            notice(StatusCode::ACCEPTED, &Notice::new("Your response was saved", text))
         }
         Err(error) => {
-            tracing::warn!(%error, "an answer to a message could not be stored");
-            let text = "The server could not store your answer. Tap to try again.";
-            let again = Notice { button: Some((label, pressed.fields())), ..Notice::new("NOT done", text) };
+            tracing::warn!(%error, "failed to store a reply to a notification");
+            let text = "The server could not save your response. Tap to try again.";
+            let again =
+                Notice { button: Some((label, pressed.fields())), ..Notice::new("NOT completed", text) };
             notice(StatusCode::SERVICE_UNAVAILABLE, &again)
         }
     }
@@ -152,20 +167,23 @@ async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, S
     };
     let pressed = Form::<Pressed>::from_request(request, &()).await.ok();
     let Some((choice, _)) = pressed.and_then(|Form(pressed)| pressed.choice()) else {
-        return (StatusCode::BAD_REQUEST, "Nothing was done: the choice is not valid.".to_owned());
+        return (StatusCode::BAD_REQUEST, "Nothing was done: invalid action.".to_owned());
     };
     // What needs no acknowledgement any more is as its reader wants it.
     let must_change = matches!(choice, Choice::Escalate | Choice::Snooze(_));
-    match api.deps.answers.answer(grant, Said::Choice(choice), None).await.map(|result| result.effect) {
+    match api.deps.answers().answer(grant, Said::Choice(choice), None).await.map(|result| result.effect) {
         Ok(Effect::Refused(why)) => (StatusCode::CONFLICT, nothing_done(&why)),
         Ok(Effect::Applied { done, .. }) if must_change && done.is_empty() => {
             (StatusCode::CONFLICT, "Nothing changed.".to_owned())
         }
         Ok(Effect::Applied { .. } | Effect::Tested) => (StatusCode::OK, "Done.".to_owned()),
-        Err(SubmitError::Pending { .. }) => (StatusCode::ACCEPTED, "Your answer is stored.".to_owned()),
+        Err(SubmitError::Pending { .. }) => (StatusCode::ACCEPTED, "Your response was saved.".to_owned()),
         Err(error) => {
-            tracing::warn!(%error, "an answer to a message could not be stored");
-            (StatusCode::SERVICE_UNAVAILABLE, "NOT done: the server could not store your answer.".to_owned())
+            tracing::warn!(%error, "failed to store a reply to a notification");
+            (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "NOT completed: the server could not save your response.".to_owned(),
+            )
         }
     }
 }
@@ -175,12 +193,31 @@ pub(super) fn done(token: &str) -> Response {
     // Relative, since a proxy may serve `pd` under another path.
     let page: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
     let headers = [(header::LOCATION, page), (header::SET_COOKIE, SET_COOKIE.to_owned())];
-    (StatusCode::SEE_OTHER, Reached::ByLink.headers(), headers).into_response()
+    (StatusCode::SEE_OTHER, link_headers(), headers).into_response()
 }
 
 pub(super) fn is_known(headers: &HeaderMap) -> bool {
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    cookies.flat_map(|value| value.split(';')).any(|cookie| cookie.trim() == COOKIE)
+    cookies(headers).any(|cookie| cookie == COOKIE)
+}
+
+/// A link scanner has no session. The session only saves the second tap: the token is still the permission.
+fn is_signed_in(api: &Api, headers: &HeaderMap, user: UserId) -> bool {
+    let state = Arc::clone(&api.deps.incidents.borrow());
+    let secrets = cookies(headers).filter_map(|cookie| {
+        let (name, secret) = cookie.split_once('=')?;
+        (name.strip_prefix(HOST_PREFIX).unwrap_or(name) == SESSION_COOKIE).then_some(secret)
+    });
+    secrets.take(SAME_NAME_MAX).any(|secret| {
+        let sessions =
+            state.tokens.referrers(user).filter(|token| token.session == Some(SessionKind::Browser));
+        find_by_secret(sessions, secret, |token| &token.sha256)
+            .is_some_and(|session| session.is_valid(&state, api.deps.clock.now()))
+    })
+}
+
+fn cookies(headers: &HeaderMap) -> impl Iterator<Item = &str> {
+    let lines = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    lines.flat_map(|line| line.split(';')).map(str::trim)
 }
 
 fn reader(api: &Api, answerer: &Answerer, request: &Request) -> Reader {
@@ -190,32 +227,37 @@ fn reader(api: &Api, answerer: &Answerer, request: &Request) -> Reader {
 /// Whoever the token belongs to, or what the page says if it permits nothing.
 fn answerer(api: &Api, token: &str, request: &Request) -> Result<Answerer, (StatusCode, Notice)> {
     let refused = |status, heading, why: &str| {
-        (status, Notice::new(heading, format!("{why} Open the link in the latest message, or use pd show.")))
+        (
+            status,
+            Notice::new(heading, format!("{why} Use the link in your latest notification, or run pd show.")),
+        )
     };
     let Some(grant) = api.deps.keyring.read_answer(token) else {
-        let heading = "This link is damaged";
+        let heading = "Invalid link";
         if are_too_many(api, request) {
             let text = "Too many invalid links were opened from your network. Try again in a minute.";
             return Err((StatusCode::TOO_MANY_REQUESTS, Notice::new(heading, text)));
         }
         return Err(refused(StatusCode::FORBIDDEN, heading, INVALID_TOKEN));
     };
-    match grant.owner(&api.deps.answers.state(), api.deps.clock.now()) {
+    match grant.owner(&api.deps.answers().state(), api.deps.clock.now()) {
         Ok(user) => Ok(Answerer { user: Arc::clone(user), grant }),
-        Err(why @ Refusal::Removed) => Err(refused(StatusCode::GONE, "This link has ended", &refusal(&why))),
+        Err(why @ Refusal::Removed) => {
+            Err(refused(StatusCode::GONE, "This link is no longer valid", &refusal(&why)))
+        }
         Err(why) => Err(refused(StatusCode::GONE, "This link has expired", &refusal(&why))),
     }
 }
 
 /// Counts an invalid link.
-pub(crate) fn are_too_many(api: &Api, request: &Request) -> bool {
+pub fn are_too_many(api: &Api, request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|ConnectInfo(peer)| peer.ip());
     let usage = api.invalid_links.take(client_group(peer), api.deps.clock.monotonic());
     usage.is_some_and(|usage| usage.exceeded)
 }
 
 /// Clients with IPv6 have many addresses in one network.
-pub(crate) fn client_group(peer: Option<IpAddr>) -> u64 {
+pub fn client_group(peer: Option<IpAddr>) -> u64 {
     let network = match peer.map(|peer| peer.to_canonical()) {
         None => 0,
         Some(IpAddr::V4(address)) => u64::from(address.to_bits()),
@@ -226,22 +268,9 @@ pub(crate) fn client_group(peer: Option<IpAddr>) -> u64 {
 
 async fn page(api: &Api, answerer: &Answerer, reader: &Reader, said: Option<String>) -> Response {
     match page_content::render(api, answerer, reader, said).await {
-        Ok(html) => (Reached::ByLink.headers(), Html(html)).into_response(),
+        Ok(html) => (link_headers(), Html(html)).into_response(),
         Err(reason) => failed(&reason),
     }
-}
-
-pub(crate) fn notice(status: StatusCode, notice: &Notice) -> Response {
-    match notice.html() {
-        Ok(html) => (status, Reached::ByLink.headers(), Html(html)).into_response(),
-        Err(reason) => failed(&reason),
-    }
-}
-
-fn failed(reason: &str) -> Response {
-    tracing::error!(reason, "cannot render the page of a message");
-    (StatusCode::INTERNAL_SERVER_ERROR, Reached::ByLink.headers(), Html("The page cannot be shown."))
-        .into_response()
 }
 
 /// A choice in the key by which a second press is recognised. Keys are stored, so the spelling never changes.

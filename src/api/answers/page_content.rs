@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use bytes::Bytes;
-use pd_base::details::{Details, Part};
+use pd_base::details::Details;
 use pd_domain::answer::{AnswerGrant, may_answer, may_defer, next_level};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Incident, LogEntry, Status};
@@ -14,13 +14,14 @@ use pd_domain::user::{ContactHealth, Urgency, User};
 use pd_pipeline::keyring::answers::INCIDENTS_MAX;
 
 use super::standing::{self, Reader};
-use crate::html;
+use crate::html::{self, Notice};
 use crate::incidents::LoadedIncident;
+use crate::incidents::briefing::Briefing;
 use crate::incidents::incident_page::latest_details;
-use crate::incidents::timeline_text::{after_colon, agent_name};
 use crate::rest::context::Api;
 use crate::rest::redaction;
 use crate::view::View;
+use crate::view::timeline_text::{after_colon, agent_name};
 
 /// Alerts with details, and the size of each: a telephone has little room, and the full page shows the rest.
 const EVENTS_MAX: usize = 5;
@@ -45,8 +46,8 @@ impl Answerer {
         let first: Vec<_> = others.by_ref().take(INCIDENTS_MAX).collect();
         let text = match first.len() + others.count() {
             0 => return None,
-            1 => "1 more incident waits for you".to_owned(),
-            count => format!("{count} more incidents wait for you"),
+            1 => "1 more incident needs your attention".to_owned(),
+            count => format!("{count} more incidents need your attention"),
         };
         Some(Others { text, token: self.token_for(api, first) })
     }
@@ -59,32 +60,6 @@ struct Others {
     token: String,
 }
 
-/// A page with one text, and perhaps one button.
-#[derive(Template)]
-#[template(path = "answer_notice.html")]
-pub(crate) struct Notice {
-    pub(crate) heading: &'static str,
-    pub(crate) text: String,
-    /// Its text, and the fields that it sends.
-    pub(crate) button: Option<(&'static str, Vec<(&'static str, String)>)>,
-    /// Its text and its address. An installed app has no button to go back.
-    pub(super) way_on: Option<Box<(&'static str, String)>>,
-}
-
-impl Notice {
-    pub(crate) fn new(heading: &'static str, text: impl Into<String>) -> Self {
-        Self { heading, text: text.into(), button: None, way_on: None }
-    }
-
-    pub(crate) fn leading_to(self, label: &'static str, href: String) -> Self {
-        Self { way_on: Some(Box::new((label, href))), ..self }
-    }
-
-    pub(super) fn html(&self) -> Result<String, String> {
-        html::render(self)
-    }
-}
-
 /// One incident.
 #[derive(Template)]
 #[template(path = "answer.html")]
@@ -95,6 +70,8 @@ struct IncidentPage {
     said: Option<String>,
     mark: &'static str,
     status: String,
+    priority: Option<u8>,
+    briefing: Briefing,
     facts: Vec<(&'static str, String)>,
     events: Vec<Details>,
     /// Newest first: the time in ISO 8601, the time as shown, and the text.
@@ -131,6 +108,8 @@ struct ListPage {
     said: Option<String>,
     /// How many nobody has acknowledged.
     triggered: usize,
+    /// Names the P1 incidents among them.
+    including: String,
     rows: Vec<Row>,
     others: Option<Others>,
     as_of: String,
@@ -153,10 +132,12 @@ pub(super) async fn render(
 ) -> Result<Bytes, String> {
     let state = Arc::clone(&api.deps.incidents.borrow());
     let html = match answerer.grant.incidents.as_slice() {
-        [] => test_page(&state, answerer).html(),
+        [] => html::render(&test_page(&state, answerer)),
         [number] => match standing::load(&api.deps, &state, *number).await {
             Ok(found) => incident_page(api, &state, answerer, reader, (&found, said)).await,
-            Err(why) => Notice::new("This incident is over", format!("Incident #{number} {why}.")).html(),
+            Err(why) => {
+                html::render(&Notice::new("This incident is resolved", format!("Incident #{number} {why}.")))
+            }
         },
         _ => list(api, &state, answerer, reader, said),
     }?;
@@ -172,10 +153,10 @@ fn test_page(state: &State, answerer: &Answerer) -> Notice {
     if method.is_some_and(|method| is_open(&method.health))
         || state.unanswered_test(answerer.user.id).is_some()
     {
-        let button = Some(("It reached me", vec![("choice", "acknowledge".to_owned())]));
+        let button = Some(("Confirm receipt", vec![("choice", "acknowledge".to_owned())]));
         return Notice { button, ..Notice::new("This is a test", "Confirm that pd can reach you here.") };
     }
-    Notice::new("This was a test", "pd can reach you here.")
+    Notice::new("Test complete", "pd can reach you here.")
 }
 
 async fn incident_page(
@@ -186,7 +167,7 @@ async fn incident_page(
     (found, said): (&LoadedIncident, Option<String>),
 ) -> Result<String, String> {
     let events = latest_details(api, found, EVENTS_MAX).await;
-    let view = reader.view(&api.deps, state, found.closed()).ok_or("the installation is not set up")?;
+    let view = reader.view(&api.deps, state, found.closed()).ok_or("the server is not set up yet")?;
     let incident = found.incident();
     let entry = |(_, entry): (u32, &LogEntry)| {
         (entry.at.to_iso(), reader.time(entry.at, view.now), view.entry_text(incident, entry))
@@ -197,6 +178,8 @@ async fn incident_page(
         said,
         mark: mark(&incident.status),
         status: reader.status(&view, incident),
+        priority: state.priority_level(incident.priority),
+        briefing: Briefing::new(&view, incident, |at| reader.time(at, view.now)),
         facts: facts(&view, incident, reader),
         events: events.into_iter().map(|event| event.truncated(DETAILS_BYTES_MAX)).collect(),
         entries: incident.log_entries().rev().take(ENTRIES_MAX).map(entry).collect(),
@@ -221,7 +204,7 @@ fn facts(view: &View<'_>, incident: &Incident, reader: &Reader) -> Vec<(&'static
     let mut facts = vec![("Service", view.name(incident.service).into_owned())];
     facts.extend(severity.map(|severity| ("Severity", severity)));
     facts.push(("Urgency", urgency.to_owned()));
-    facts.push(("Since", reader.time(incident.created_at, view.now)));
+    facts.push(("Opened", reader.time(incident.created_at, view.now)));
     facts.extend(incident.details.as_deref().map(|details| ("Details", details.to_owned())));
     facts
 }
@@ -237,7 +220,7 @@ fn buttons(view: &View<'_>, state: &State, answerer: &Answerer, incident: &Incid
     let asked = |it: &&Responder| it.user == answerer.user.id && it.reply == Reply::Pending;
     let help = incident.responders.iter().find(asked).map(|it| {
         let by = agent_name(view, incident, it.requested_by);
-        format!("{by} asks you to help{}", after_colon(&it.message))
+        format!("{by} requested your help{}", after_colon(&it.message))
     });
     Buttons {
         help,
@@ -250,7 +233,7 @@ fn buttons(view: &View<'_>, state: &State, answerer: &Answerer, incident: &Incid
     }
 }
 
-/// Those that wait for somebody come first, of these the urgent ones.
+/// The most important first.
 fn list(
     api: &Api,
     state: &State,
@@ -258,26 +241,40 @@ fn list(
     reader: &Reader,
     said: Option<String>,
 ) -> Result<String, String> {
-    let view = reader.view(&api.deps, state, None).ok_or("the installation is not set up")?;
+    let view = reader.view(&api.deps, state, None).ok_or("the server is not set up yet")?;
     let mut numbers = answerer.grant.incidents.clone();
-    numbers.sort_by_key(|number| {
-        let incident = state.incidents.get(number);
-        incident.map_or((3, None), |it| (rank(&it.status), Some(it.urgency)))
+    numbers.sort_by_cached_key(|number| {
+        let rank = state.incidents.get(number).map(|incident| state.rank(incident));
+        (rank.is_none(), rank)
     });
     let row = |number: IncidentNumber| {
         let token = answerer.token_for(api, vec![number]);
         let (title, mark, status) = match state.incidents.get(&number) {
             Some(incident) => {
-                (incident.title.to_string(), mark(&incident.status), reader.status(&view, incident))
+                let priority = state.priority_level(incident.priority).map(|level| format!("P{level} "));
+                (
+                    priority.unwrap_or_default() + &incident.title,
+                    mark(&incident.status),
+                    reader.status(&view, incident),
+                )
             }
-            None => (String::new(), RESOLVED, "resolved, in the archive".to_owned()),
+            None => (String::new(), RESOLVED, "resolved and archived".to_owned()),
         };
         Row { number, title, mark, status, token }
     };
     let is_triggered = |number: &&IncidentNumber| {
         state.incidents.get(*number).is_some_and(|incident| incident.status == Status::Triggered)
     };
+    let is_p1 = |number: &&IncidentNumber| {
+        state
+            .incidents
+            .get(*number)
+            .is_some_and(|incident| state.priority_level(incident.priority) == Some(1))
+    };
+    let p1_numbers: Vec<_> =
+        numbers.iter().filter(is_triggered).filter(is_p1).map(|number| number.get()).collect();
     let page = ListPage {
+        including: pd_base::triage::including_p1(&p1_numbers),
         heading: format!("{} incidents", numbers.len()),
         said,
         triggered: numbers.iter().filter(is_triggered).count(),
@@ -296,14 +293,6 @@ fn mark(status: &Status) -> &'static str {
         Status::Triggered => "●",
         Status::Acknowledged => "◐",
         Status::Resolved { .. } => RESOLVED,
-    }
-}
-
-fn rank(status: &Status) -> u8 {
-    match status {
-        Status::Triggered => 0,
-        Status::Acknowledged => 1,
-        Status::Resolved { .. } => 2,
     }
 }
 

@@ -26,7 +26,7 @@ const RELEASED_FOR: Duration = Duration::from_secs(10);
 /// Attempts to store an answer, and the pauses between them.
 const ATTEMPTS_MAX: u32 = 12;
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
-const NOT_STORED: &str = "Your answer may not have been stored. Please answer again.";
+const NOT_STORED: &str = "Your reply may not have been saved. Please send it again.";
 
 /// Writes what whoever answered is told.
 pub trait Wording: Send + Sync {
@@ -117,14 +117,14 @@ impl Polling {
                 self.intake.clock.sleep(backoff.next_pause(&*self.ids)).await;
             }
         }
-        tracing::info!(provider = name, "this process asks for answers");
+        tracing::info!(provider = name, "polling for replies on this server");
     }
 
     /// A change that is lost costs requests, no answers.
     async fn change(&self, name: &str, change: PollChange) {
         let operation = Operation::ChangePoll { provider: name.into(), change };
         if let Err(error) = self.intake.commands.submit(Actor::SERVER, None, operation).await {
-            tracing::warn!(provider = name, %error, "cannot record who asks for answers, or how far");
+            tracing::warn!(provider = name, %error, "failed to record reply polling state");
         }
     }
 
@@ -172,7 +172,7 @@ impl Polling {
                     return Some(Handled::Decided(AnswerResult { reply: Reply::Due, ..result }));
                 }
                 Ok(handled) => return Some(handled),
-                Err(error) => tracing::warn!(%error, "an answer could not be stored yet"),
+                Err(error) => tracing::warn!(%error, "failed to store a reply"),
             }
             self.intake.clock.sleep(backoff.next_pause(&*self.ids)).await;
         }

@@ -10,13 +10,13 @@ use super::polling::Wording;
 use super::standing;
 use crate::deps::Deps;
 
-pub(super) const INVALID_TOKEN: &str = "This is not a valid answer to a message of this installation.";
-const TESTED: &str = "Thank you: pd can reach you here.";
+pub(super) const INVALID_TOKEN: &str = "No matching notification was found on this server.";
+const TESTED: &str = "Thanks, pd can reach you here.";
 
 impl Wording for Deps {
     fn reply<'a>(&'a self, to: &'a Received, handled: &'a Handled) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
-            let state = self.answers.state();
+            let state = self.answers().state();
             let (user, effect) = match handled {
                 Handled::Silent | Handled::Decided(AnswerResult { reply: Reply::Withheld, .. }) => {
                     return None;
@@ -56,7 +56,7 @@ fn headline(done: &[Done]) -> Option<String> {
     let sentence = |done: &Done| match done {
         Done::Acknowledged | Done::Resolved | Done::Snoozed => None,
         Done::Escalated => Some("Escalated."),
-        Done::Joined => Some("You help."),
+        Done::Joined => Some("You joined."),
         Done::Declined => Some("You declined."),
         Done::Rated => Some("Rated."),
         Done::Noted => Some("Note added."),
@@ -67,7 +67,7 @@ fn headline(done: &[Done]) -> Option<String> {
 }
 
 fn waiting(deps: &Deps, user: UserId, shown: Option<&Listed>, can_write: bool) -> Option<String> {
-    let state = deps.answers.state();
+    let state = deps.answers().state();
     let others: Listed =
         state.waiting_for(user).filter(|it| shown.is_none_or(|shown| !shown.first.contains(it))).collect();
     let offer = match (&others.first[..], can_write) {
@@ -78,7 +78,7 @@ fn waiting(deps: &Deps, user: UserId, shown: Option<&Listed>, can_write: bool) -
     };
     let numbers: Vec<_> = others.first.iter().map(|number| format!("#{number}")).collect();
     let more = if others.more > 0 { format!(" and {} more", others.more) } else { String::new() };
-    Some(format!("Waiting for you: {}{more}.{offer}", numbers.join(", ")))
+    Some(format!("Still unacknowledged: {}{more}.{offer}", numbers.join(", ")))
 }
 
 pub(super) fn nothing_done(why: &Refusal) -> String {
@@ -99,27 +99,25 @@ pub(super) fn nothing_done(why: &Refusal) -> String {
 
 pub(super) fn refusal(why: &Refusal) -> String {
     let text = match why {
-        Refusal::Expired => "The message is too old, or all links were revoked.",
-        Refusal::OtherEpoch => "The message was sent before pd was restored from a backup.",
-        Refusal::Removed => "The contact method that got the message was removed, or its user.",
-        Refusal::Stranger => "no user of pd has the address that you write from.",
+        Refusal::Expired => "The notification expired or all links were revoked.",
+        Refusal::OtherEpoch => "The page was sent before pd was restored from a backup.",
+        Refusal::Removed => "The notified user or contact method has been removed.",
+        Refusal::Stranger => "your address does not belong to any pd user.",
         Refusal::NotUnderstood => {
             "Reply 4 to acknowledge, 6 to resolve, 8 to escalate, or: snooze 2h, note TEXT"
         }
-        Refusal::NothingSent => "you got no message about such an incident lately.",
-        Refusal::OnlyInforms => "That message only informs, and cannot be answered.",
+        Refusal::NothingSent => "you were not recently paged for that incident.",
+        Refusal::OnlyInforms => "That notification does not accept replies.",
         Refusal::Rejected(reason) => reason,
-        Refusal::NotAbout(number) => return format!("The page was not about #{number}."),
+        Refusal::NotAbout(number) => return format!("That page was not for incident #{number}."),
         Refusal::NoRight(number) => {
-            return format!(
-                "Your role may change only incidents that are assigned to you, and #{number} is not."
-            );
+            return format!("#{number} is not assigned to you, so your role cannot update it.");
         }
         Refusal::Ambiguous(open) => match open.first.first() {
             Some(number) => {
-                return format!("Which incident? Put its number after your word, as in: ack #{number}");
+                return format!("Which incident? Include its number, for example: ack #{number}");
             }
-            None => "None of the incidents that you were sent is open.",
+            None => "None of the incidents sent to you are still open.",
         },
     };
     text.to_owned()

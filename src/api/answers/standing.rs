@@ -1,4 +1,4 @@
-//! How incidents stand now, in the words for whoever answers a message: `acknowledged by you since 02:15`.
+//! How incidents stand now, in the words for whoever answers a message: `acknowledged by you at 02:15`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,24 +17,24 @@ use pd_domain::user::User;
 
 use crate::deps::Deps;
 use crate::incidents::LoadedIncident;
-use crate::incidents::timeline_text::agent_name;
 use crate::rest::links::Links;
 use crate::rest::query::Query;
 use crate::view::View;
+use crate::view::timeline_text::agent_name;
 
 const TITLE_CHARS_MAX: usize = 60;
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The user for whom it is written.
-pub(crate) struct Reader {
+pub struct Reader {
     user: Arc<User>,
-    pub(crate) zone: Zone,
+    pub zone: Zone,
     links: Links,
     query: Query,
 }
 
 impl Reader {
-    pub(crate) fn new(user: &Arc<User>, links: Links) -> Self {
+    pub fn new(user: &Arc<User>, links: Links) -> Self {
         let zone = Zone::named_or_utc(&user.time_zone);
         let query = Query::parse(&format!("time_zone={}", zone.name().replace('+', "%2B")));
         Self { user: Arc::clone(user), zone, links, query }
@@ -51,14 +51,19 @@ impl Reader {
         Some(View { closed, ..view })
     }
 
-    pub(crate) fn status(&self, view: &View<'_>, incident: &Incident) -> String {
+    /// The same view, with the times in its sentences in the reader's time zone.
+    pub fn localize<'a>(&'a self, view: View<'a>) -> View<'a> {
+        View { query: &self.query, ..view }
+    }
+
+    pub fn status(&self, view: &View<'_>, incident: &Incident) -> String {
         let oneself = Agent::User(self.user.id);
         let name = |agent: Agent| {
             if agent == oneself { "you".to_owned() } else { agent_name(view, incident, agent) }
         };
         let time = |at| self.time(at, view.now);
         match incident.status {
-            Status::Triggered if incident.hold.is_some() => "on hold, so that nobody is paged".to_owned(),
+            Status::Triggered if incident.hold.is_some() => "on hold (nobody is paged)".to_owned(),
             Status::Triggered if incident.assignments.is_empty() => "not acknowledged".to_owned(),
             Status::Triggered => {
                 let assigned: Vec<_> =
@@ -73,7 +78,7 @@ impl Reader {
                 }
                 let own = incident.acknowledgements.iter().find(|it| it.by == oneself);
                 format!(
-                    "acknowledged by {by} since {}",
+                    "acknowledged by {by} at {}",
                     time(own.map_or(incident.status_changed_at, |it| it.at))
                 )
             }
@@ -93,10 +98,8 @@ impl Reader {
     }
 
     /// `02:15`; with the day, unless it is today.
-    pub(crate) fn time(&self, at: Timestamp, now: Timestamp) -> String {
-        let (then, today) = (self.zone.civil(at), self.zone.civil(now));
-        let form = if then.date() == today.date() { "%H:%M" } else { "%H:%M on %a %-d %b" };
-        then.strftime(form).to_string()
+    pub fn time(&self, at: Timestamp, now: Timestamp) -> String {
+        self.zone.format_near(at, now)
     }
 }
 
@@ -114,8 +117,8 @@ pub(super) async fn load(
     }
     match within(&*deps.clock, ARCHIVE_TIMEOUT, deps.archive.get(number)).await {
         Some(Ok(Some(closed))) => Ok(LoadedIncident::Archived(Box::new(closed))),
-        Some(Ok(None)) => Err("was resolved, and is no longer kept"),
-        Some(Err(_)) | None => Err("was resolved; the archive cannot be read at the moment"),
+        Some(Ok(None)) => Err("was resolved and is no longer stored"),
+        Some(Err(_)) | None => Err("was resolved; the archive is currently unavailable"),
     }
 }
 

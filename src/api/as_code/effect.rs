@@ -5,11 +5,12 @@ use std::time::Duration;
 use pd_base::zone::Zone;
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::incidents::state::State;
+use pd_domain::schedule::absence::merge_spans;
 use pd_domain::schedule::moves::{Move, moves};
 use pd_domain::schedule::{Schedule, Span};
 use pd_wire::configuration::ShiftChange;
 
-use super::ConfigContext;
+use super::{ConfigContext, schedule_notes};
 
 /// How far ahead schedules are compared.
 const AHEAD: Duration = Duration::from_secs(4 * 7 * 24 * 60 * 60);
@@ -22,8 +23,9 @@ const COST_MAX: u64 = 20_000_000;
 pub(crate) struct Effects {
     /// By schedule, then by time.
     pub moves: Vec<ShiftChange>,
-    /// Schedules that were skipped, because rendering them would take too long.
-    pub skipped: Vec<String>,
+    /// When someone else is on call, for each existing schedule.
+    pub changed: Vec<(ScheduleId, Vec<Span>)>,
+    pub notes: Vec<String>,
 }
 
 /// Compares the schedules of two states for four weeks from now. For a new schedule only gaps are reported.
@@ -40,12 +42,16 @@ pub(crate) fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
     changed.sort_by_cached_key(|(_, schedule)| schedule.name.to_lowercase());
     for (id, schedule) in changed {
         let old = before.schedules.get(&id);
-        let cost = schedule.cost(range) + old.map_or(0, |old| old.cost(range));
+        let cost = after.state.render_cost(id, range) + before.render_cost(id, range);
         let Some(rest) = left.checked_sub(cost) else {
-            effects.skipped.push(schedule.name.to_string());
+            let name = &schedule.name;
+            effects.notes.push(format!(
+                "schedules[\"{name}\"]: on-call changes were not computed because it would take too long"
+            ));
             continue;
         };
         left = rest;
+        effects.notes.extend(schedule_notes::notes(before, after.state, schedule, after.now));
         let new = after.state.resolve_schedule(schedule).shifts(range);
         let was = match old {
             Some(old) => before.resolve_schedule(old).shifts(range),
@@ -54,6 +60,9 @@ pub(crate) fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
         };
         let moves = moves(&was, &new, range);
         let told = if old.is_some() {
+            // The plan lists gaps as moves.
+            let covered = moves.iter().filter(|moved| moved.to.is_some()).map(|moved| moved.span);
+            effects.changed.push((id, merge_spans(covered.collect())));
             moves
         } else {
             let gaps = pd_domain::schedule::gaps(&new, range).into_iter();

@@ -74,7 +74,7 @@ impl Reader<'_> {
             priority: self
                 .field(path, "priority", rule.priority.as_deref(), |name| priority(priorities, name)),
             set: self.field(path, "set", Some(&rule.set), |set| {
-                replaced_fields(set, "severity is a field of its own")
+                replaced_fields(set, "use the `severity` field to set the severity")
             })?,
             note: rule.note.as_deref().map(Template::new),
         };

@@ -85,7 +85,7 @@ pub(crate) fn requested_forward(
     if it.key.is_none()
         && old.is_some_and(|old| old.endpoint.secret.is_some() && old.endpoint.address != endpoint.address)
     {
-        return Err("key: give it again with a new URL".to_owned());
+        return Err("key: must be provided again when the URL changes".to_owned());
     }
     Ok(Forward {
         id: ObjectId::FIRST,

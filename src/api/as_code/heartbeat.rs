@@ -38,7 +38,7 @@ impl ConfigObject for Heartbeat {
         let period = reader.duration(&path, "period", heartbeat.period.as_ref());
         let cron = reader.check(&path, cron_of(heartbeat.cron.as_deref(), heartbeat.time_zone.as_deref()));
         if heartbeat.period.is_none() && heartbeat.cron.is_none() {
-            reader.report(&path, "it needs a `period` or a `cron`");
+            reader.report(&path, "either `period` or `cron` is required");
         }
         let grace = reader.duration(&path, "grace", heartbeat.grace.as_ref());
         let max_runtime = reader.duration(&path, "max_runtime", heartbeat.max_runtime.as_ref());
@@ -64,8 +64,7 @@ impl ConfigObject for Heartbeat {
 /// The time zone is unknown, or there is no expression for it.
 pub(crate) fn cron_of(expression: Option<&str>, zone: Option<&str>) -> Result<Option<Cron>, String> {
     let Some(expression) = expression else {
-        return zone
-            .map_or(Ok(None), |_| Err("time_zone: it goes with `cron` only: leave it out".to_owned()));
+        return zone.map_or(Ok(None), |_| Err("time_zone: only valid with `cron`; remove it".to_owned()));
     };
     let zone = address::time_zone(zone.unwrap_or("UTC")).map_err(|error| format!("time_zone: {error}"))?;
     Ok(Some(Cron { expression: expression.trim().into(), time_zone: zone.into() }))

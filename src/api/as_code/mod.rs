@@ -6,17 +6,22 @@
 //!
 //! Each kind of object has a file of its own here, and a line in `section`.
 
+mod business_service;
 mod effect;
 mod event_rule;
 mod forward;
 mod heartbeat;
 mod integration;
 mod object;
+pub(crate) mod orchestration;
+mod orchestration_plan;
 mod plan;
 mod policy;
 mod reader;
 mod schedule;
+mod schedule_notes;
 mod service;
+mod tag;
 mod team;
 mod team_channel;
 /// Changes with a secret, and tells nothing else of it.
@@ -31,6 +36,7 @@ mod user;
 mod webhook;
 mod window;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
@@ -48,6 +54,7 @@ pub(crate) use reader::DesiredConfig;
 use pd_base::ids::Ids;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
+use pd_domain::business_service::BusinessService;
 use pd_domain::desired::Deletion;
 use pd_domain::forward::Forward;
 use pd_domain::heartbeat::Heartbeat;
@@ -60,6 +67,7 @@ use pd_domain::privacy::Viewer;
 use pd_domain::schedule::Schedule;
 use pd_domain::sealed::Sealed;
 use pd_domain::service::{RoutingKey, Service};
+use pd_domain::tag::Tag;
 use pd_domain::team::Team;
 use pd_domain::team_channel::TeamChannel;
 use pd_domain::user::User;
@@ -76,6 +84,7 @@ pub(crate) struct ConfigContext<'a> {
     /// Generates keys.
     pub ids: &'a dyn Ids,
     pub priorities: &'a BTreeMap<String, PriorityId>,
+    pub address_rules: &'a pd_channels::AddressRules,
     /// Windows and layers that have ended by then are neither exported nor read.
     pub now: Timestamp,
 }
@@ -94,6 +103,8 @@ fn section(kind: Kind) -> Option<Section> {
         Kind::Window => Section::of::<MaintenanceWindow>(),
         Kind::Webhook => Section::of::<WebhookSubscription>(),
         Kind::Forward => Section::of::<Forward>(),
+        Kind::BusinessService => Section::of::<BusinessService>(),
+        Kind::Tag => Section::of::<Tag>(),
         Kind::Calendar | Kind::Feed | Kind::Token | Kind::Priority => return None,
     })
 }
@@ -142,8 +153,12 @@ pub(crate) fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<Des
         (section.read)(&mut reader, &mut file);
     }
     let mut unmanaged: Vec<_> = sections().rev().flat_map(|section| (section.unmanaged)(&reader)).collect();
-    // Contact methods come before users.
-    unmanaged.sort_by_key(|it| matches!(it.deletion, Deletion::User(_)));
+    // Contact methods come before users, and subteams before their parents.
+    unmanaged.sort_by_cached_key(|object| match object.deletion {
+        Deletion::User(_) => (2, Reverse(0)),
+        Deletion::Team(id) => (1, Reverse(cx.state.team_lineage(id).count())),
+        _ => (0, Reverse(0)),
+    });
     reader.finish(unmanaged)
 }
 

@@ -20,6 +20,8 @@ pub(super) trait ConfigObject: Object {
     const DELETION: fn(Self::Id) -> Deletion;
     /// Whether several objects may have the same name. Then their order distinguishes them.
     const MAY_REPEAT: bool = false;
+    /// Whether exports omit the list if it is empty, so that clients of releases without this kind can still read them.
+    const OMIT_IF_EMPTY: bool = false;
 
     fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Self::File;
 
@@ -81,7 +83,7 @@ fn export<T: ConfigObject>(cx: ConfigContext<'_>, secrets: Secrets<'_>, file: &m
     let mut all: Vec<_> = present.map(|it| it.export(cx, secrets)).collect();
     // The sort is stable: objects with the same name stay in order of creation.
     all.sort_by_cached_key(|it| T::NAME(it).to_lowercase());
-    *T::LIST(file) = Some(all);
+    *T::LIST(file) = Some(all).filter(|all| !(T::OMIT_IF_EMPTY && all.is_empty()));
 }
 
 fn read<T: ConfigObject>(reader: &mut Reader<'_>, file: &mut Configuration) {

@@ -1,6 +1,6 @@
 //! The difference between two configurations: objects to create, update and remove, field by field.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::kind::Kind;
 use pd_pipeline::keyring::hex;
@@ -9,8 +9,8 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 /// Lists that are shown as a whole, on one line.
-const INLINE_LISTS: [&str; 6] =
-    ["users", "members", "teams", "targets", "restrictions", "notification_rules"];
+const INLINE_LISTS: [&str; 7] =
+    ["depends_on", "users", "members", "teams", "targets", "restrictions", "notification_rules"];
 /// The order of the fields of such an item.
 const INLINE_FIELDS: [&str; 9] =
     ["urgency", "delay", "contact_method", "user", "role", "schedule", "day", "start", "duration"];
@@ -96,6 +96,10 @@ fn compare(path: &str, before: Option<&Value>, after: Option<&Value>, fields: &m
     if before == after {
         return;
     }
+    if path == "orchestration" {
+        fields.extend(super::orchestration_plan::compare(before, after));
+        return;
+    }
     let last = path.rsplit(['.', ']']).next().unwrap_or(path);
     match (before, after) {
         (Some(Value::Object(old)), Some(Value::Object(new))) => {
@@ -110,19 +114,30 @@ fn compare(path: &str, before: Option<&Value>, after: Option<&Value>, fields: &m
         {
             items(path, old, new, fields);
         }
-        _ => {
-            fields.push(Field { path: path.to_owned(), before: before.map(inline), after: after.map(inline) })
-        }
+        _ => fields.push(Field { path: path.to_owned(), before: before.map(shown), after: after.map(shown) }),
     }
 }
 
 /// Compares lists of objects: by name if they have some, else by index.
 fn items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Field>) {
+    let mut types: BTreeMap<&str, BTreeSet<Option<&str>>> = BTreeMap::new();
+    for item in old.iter().chain(new) {
+        if let Some(address) = item["address"].as_str() {
+            types.entry(address).or_default().insert(item["type"].as_str());
+        }
+    }
+    // One number may be both an SMS and a phone contact method.
+    let item_name = |item: &Value| match (item["name"].as_str(), item["address"].as_str()) {
+        (None, Some(address)) if types[address].len() > 1 => {
+            Some(format!("{} {address}", item["type"].as_str().unwrap_or_default()))
+        }
+        (name, address) => name.or(address).map(str::to_owned),
+    };
     let named = |list: &[Value]| {
         let mut seen: BTreeMap<String, usize> = BTreeMap::new();
-        let name = |(index, item): (usize, &Value)| match item["name"].as_str().or(item["address"].as_str()) {
+        let name = |(index, item): (usize, &Value)| match item_name(item) {
             Some(name) => {
-                let count = seen.entry(name.to_owned()).or_default();
+                let count = seen.entry(name.clone()).or_default();
                 *count += 1;
                 if *count == 1 { format!("[\"{name}\"]") } else { format!("[\"{name}\" ({count})]") }
             }
@@ -152,9 +167,27 @@ fn items(path: &str, old: &[Value], new: &[Value], fields: &mut Vec<Field>) {
     }
 }
 
-/// On one line.
-fn inline(value: &Value) -> String {
+/// A field's value on one line; an added or removed object as `key=value` pairs.
+fn shown(value: &Value) -> String {
+    let pair = |(name, value): (&String, &Value)| match value {
+        Value::Array(_) | Value::Object(_) => format!("{name}=[{}]", inline(value)),
+        Value::String(text) if text.is_empty() || text.contains(' ') => format!("{name}={value}"),
+        _ => format!("{name}={}", inline(value)),
+    };
     let text = match value {
+        Value::Object(parts) => parts.iter().map(pair).collect::<Vec<_>>().join(" "),
+        _ => inline(value),
+    };
+    if text.chars().count() <= SHOWN_MAX {
+        return text;
+    }
+    let cut: String = text.chars().take(SHOWN_MAX).collect();
+    format!("{cut}…")
+}
+
+/// On one line, without the names of fields that their values explain.
+fn inline(value: &Value) -> String {
+    match value {
         Value::String(text) => text.clone(),
         Value::Array(items) if items.is_empty() => "none".to_owned(),
         Value::Array(items) => items.iter().map(inline).collect::<Vec<_>>().join(", "),
@@ -171,12 +204,7 @@ fn inline(value: &Value) -> String {
             parts.iter().map(part).collect::<Vec<_>>().join(" ")
         }
         other => other.to_string(),
-    };
-    if text.chars().count() <= SHOWN_MAX {
-        return text;
     }
-    let cut: String = text.chars().take(SHOWN_MAX).collect();
-    format!("{cut}…")
 }
 
 #[cfg(test)]
@@ -241,13 +269,13 @@ mod tests {
                 policy(vec![level("5m", "ann")]),
                 policy(vec![level("5m", "bob"), level("10m", "cid")]),
                 vec![
-                    "update escalation policy default levels[0].targets: ann > bob; levels[1]: - > 10m targets cid",
+                    "update escalation policy default levels[0].targets: ann > bob; levels[1]: - > delay=10m targets=[cid]",
                 ],
             ),
             (
                 json!({"event_rules": []}),
                 json!({"event_rules": [{"name": "noise", "drop": true}]}),
-                vec!["update global event rules  [\"noise\"]: - > drop noise"],
+                vec!["update global event rules  [\"noise\"]: - > drop=true name=noise"],
             ),
         ] {
             assert_eq!(said(before.clone(), after.clone()), expected, "{before} {after}");

@@ -5,6 +5,7 @@ use pd_domain::command::PolicyChange;
 use pd_domain::desired::{Deletion, Desired, DesiredLevel, DesiredPolicy, DesiredTarget};
 use pd_domain::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
 use pd_domain::schedule::Schedule;
+use pd_domain::team::Team;
 use pd_domain::team_channel::TeamChannel;
 use pd_wire::configuration as file;
 
@@ -21,8 +22,9 @@ impl ConfigObject for EscalationPolicy {
 
     fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Policy {
         let target = |target: &Target| match target {
-            Target::User(id) => file::Target { user: Some(cx.email(*id)), schedule: None },
-            Target::Schedule(id) => file::Target { user: None, schedule: Some(cx.name::<Schedule>(*id)) },
+            Target::User(id) => file::Target::user(&cx.email(*id)),
+            Target::Schedule(id) => file::Target::schedule(&cx.name::<Schedule>(*id)),
+            Target::Team(id) => file::Target::team(&cx.name::<Team>(*id)),
         };
         let level = |level: &EscalationRule| file::Level {
             delay: length(level.delay),
@@ -66,13 +68,17 @@ impl Reader<'_> {
     }
 
     fn target(&mut self, path: &str, target: &file::Target) -> Option<DesiredTarget> {
-        match (&target.user, &target.schedule) {
-            (Some(email), None) => {
+        match (&target.user, &target.schedule, &target.team) {
+            (Some(email), None, None) => {
                 self.user_fingerprint(&format!("{path}.user"), email).map(DesiredTarget::User)
             }
-            (None, Some(name)) => Some(DesiredTarget::Schedule(name.trim().into())),
-            (Some(_), Some(_)) | (None, None) => {
-                self.report(path, "expected either `user` with an e-mail address or `schedule` with a name");
+            (None, Some(name), None) => Some(DesiredTarget::Schedule(name.trim().into())),
+            (None, None, Some(name)) => Some(DesiredTarget::Team(name.trim().into())),
+            _ => {
+                self.report(
+                    path,
+                    "expected either `user` with an email address, or `schedule` or `team` with a name",
+                );
                 None
             }
         }

@@ -39,6 +39,8 @@ pub(super) struct Reader<'a> {
     pub(super) read: DesiredConfig,
     /// The kinds in the file, and the places of their objects in `read.desired`, by key.
     pub(super) places: BTreeMap<Kind, BTreeMap<String, Vec<usize>>>,
+    /// Applied after all objects, because they may refer to objects that come later in the file. Each has its path.
+    pub(super) deferred: Vec<(String, Desired)>,
     errors: Vec<String>,
     /// Paths of objects that are in the file twice.
     pub(super) duplicates: Vec<String>,
@@ -51,6 +53,7 @@ impl<'a> Reader<'a> {
             users: BTreeSet::new(),
             read: DesiredConfig::default(),
             places: BTreeMap::new(),
+            deferred: Vec::new(),
             errors: Vec::new(),
             duplicates: Vec::new(),
         };
@@ -59,8 +62,11 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn finish(mut self, unmanaged: Vec<Unmanaged>) -> Result<DesiredConfig, Vec<String>> {
+        for (path, desired) in std::mem::take(&mut self.deferred) {
+            self.push(path, desired);
+        }
         for path in std::mem::take(&mut self.duplicates) {
-            self.report(&path, "it is there twice: remove one");
+            self.report(&path, "duplicate entry; remove one");
         }
         if self.errors.is_empty() { Ok(DesiredConfig { unmanaged, ..self.read }) } else { Err(self.errors) }
     }
@@ -91,7 +97,7 @@ impl<'a> Reader<'a> {
         }
         self.report(
             path,
-            format!("no user has the e-mail address `{email}`: name one that exists, or add it to `users`"),
+            format!("no user has the email address `{email}`; use an existing user or add one to `users`"),
         );
         None
     }
@@ -146,7 +152,8 @@ impl<'a> Reader<'a> {
         if let Some(given) = given {
             let key = match placeholder_id(given) {
                 Some(id) => key_of(self.cx.state, id).ok_or_else(|| {
-                    "the key is hidden in this file and unknown here: write the key itself, or leave it out for a new one"
+                    "the key is redacted in this file and unknown to this server; provide the actual key, \
+                     or omit it to generate a new one"
                         .to_owned()
                 }),
                 None => given.trim().parse::<RoutingKey>().map_err(|error| error.to_string()),

@@ -85,7 +85,7 @@ impl Reader<'_> {
         let start = self.field(path, "start", layer.start.as_deref(), time);
         let end = self.field(path, "end", layer.end.as_deref(), time);
         if end.is_some_and(|end| end <= self.cx.now) {
-            self.read.notes.push(format!("{path}: `{}` has ended, so it is ignored", layer.name));
+            self.read.notes.push(format!("{path}: `{}` is ignored because it has already ended", layer.name));
         }
         let restrictions =
             each(&format!("{path}.restrictions"), &layer.restrictions, |path, it| self.restriction(path, it));
@@ -108,7 +108,7 @@ impl Reader<'_> {
         let length = self.duration(path, "duration", Some(&restriction.duration))?;
         let duration = self.field(path, "duration", Some(length), |length| {
             let whole = u32::try_from(length.as_secs()).ok().filter(|_| length.subsec_nanos() == 0);
-            whole.ok_or_else(|| "it must be whole seconds, at most a week".to_owned())
+            whole.ok_or_else(|| "must be a whole number of seconds and at most one week".to_owned())
         });
         Some(Restriction { day_of_week, start_seconds: start?, duration_seconds: duration? })
     }

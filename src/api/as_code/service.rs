@@ -32,7 +32,7 @@ impl ConfigObject for Service {
             let action = self.scheduled_actions.iter().find(|action| action.at == edge);
             action.map(|action| action.to.as_str().to_owned())
         };
-        let integrations = self.integrations.iter().map(|it| integration::export(it, secrets));
+        let integrations = self.integrations.iter().map(|it| integration::export(cx, it, secrets));
         file::Service {
             name: self.name.to_string(),
             description: self.description.as_deref().map(str::to_owned),
@@ -51,7 +51,9 @@ impl ConfigObject for Service {
             urgency_at_start: at(Edge::Start),
             urgency_at_end: at(Edge::End),
             grouping: self.grouping.as_ref().map(grouping),
+            depends_on: cx.dependencies(&self.depends_on),
             integrations: Some(integrations.collect()),
+            orchestration: cx.orchestration(self),
             event_rules: Some(cx.rules(RuleScope::Service(self.id))),
         }
     }
@@ -75,6 +77,14 @@ impl ConfigObject for Service {
             support_hours: Some(service.support_hours.as_ref().and_then(|it| reader.hours(&path, it))),
             grouping: Some(service.grouping.as_ref().map(|it| reader.grouping(&path, it))),
             scheduled_actions: Some(reader.actions(&path, service)),
+            orchestration: service
+                .orchestration
+                .as_ref()
+                .and_then(|given| reader.orchestration(&path, given)),
+            orchestration_disabled: service
+                .orchestration
+                .as_ref()
+                .map(|given| given.disabled.unwrap_or(false)),
             ..ServiceChange::default()
         };
         let integrations = service
@@ -90,6 +100,7 @@ impl ConfigObject for Service {
             rules: rules.map(|rules| reader.rules(&format!("{path}.event_rules"), rules)),
         };
         reader.push(path, Desired::Service(Box::new(desired)));
+        reader.dependencies(Kind::Service, &service.name, service.depends_on.as_deref());
     }
 
     fn unmanaged_parts(&self, desired: &Desired) -> Vec<Unmanaged> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use pd_base::kind::Kind;
-use pd_domain::desired::{Deletion, Desired, DesiredMember, DesiredTeam};
+use pd_domain::desired::{Deletion, Desired, DesiredMember, DesiredTeam, fold_name};
 use pd_domain::id::ObjectId;
 use pd_domain::team::{Member, Team};
 use pd_wire::configuration as file;
@@ -26,6 +26,7 @@ impl ConfigObject for Team {
         file::Team {
             name: self.name.to_string(),
             description: self.description.as_deref().map(str::to_owned),
+            parent: self.parent.map(|parent| cx.name::<Self>(parent)),
             members: Some(members),
             test_before_shift: self.test_before_shift.map(length),
         }
@@ -39,7 +40,7 @@ impl ConfigObject for Team {
             let role = reader.field(path, "role", it.role.as_deref(), parse_enum).unwrap_or_default();
             let user = user?;
             if !seen.insert(user.clone()) {
-                reader.report(&format!("{path}.user"), format!("`{}` is there twice: remove one", it.user));
+                reader.report(&format!("{path}.user"), format!("`{}` is listed twice; remove one", it.user));
             }
             Some(DesiredMember { user, role })
         };
@@ -50,7 +51,27 @@ impl ConfigObject for Team {
             members,
             test_before_shift: reader.duration(&path, "test_before_shift", team.test_before_shift.as_ref()),
         };
-        reader.push(path, Desired::Team(Box::new(desired)));
+        reader.push(path.clone(), Desired::Team(Box::new(desired)));
+        read_parent(reader, path, team);
+    }
+}
+
+/// All old parents are removed before any new one is set, so that swapping two teams never looks like a cycle.
+fn read_parent(reader: &mut Reader<'_>, path: String, team: &file::Team) {
+    let teams = &reader.cx.state.teams;
+    let old = teams.with_name(&team.name).next().and_then(|known| teams.get(&known.parent?));
+    if old.map(|parent| fold_name(&parent.name)) == team.parent.as_deref().map(fold_name) {
+        return;
+    }
+    let set = |parent: Option<&str>| Desired::TeamParent {
+        team: team.name.trim().into(),
+        parent: parent.map(Into::into),
+    };
+    if old.is_some() {
+        reader.push(path.clone(), set(None));
+    }
+    if let Some(parent) = &team.parent {
+        reader.deferred.push((path, set(Some(parent.trim()))));
     }
 }
 

@@ -5,6 +5,7 @@ use pd_channels::check_team_address;
 use pd_domain::desired::{Deletion, Desired, DesiredObject};
 use pd_domain::id::ObjectId;
 use pd_domain::privacy::placeholder_id;
+use pd_domain::schedule::Schedule;
 use pd_domain::team_channel::TeamChannel;
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_wire::configuration as file;
@@ -31,6 +32,7 @@ impl ConfigObject for TeamChannel {
             kind: self.channel.name().to_owned(),
             address,
             secret,
+            handoffs: self.handoffs.iter().map(|id| cx.name::<Schedule>(*id)).collect(),
         }
     }
 
@@ -40,15 +42,15 @@ impl ConfigObject for TeamChannel {
         let Some(channel) = reader.field(&path, "type", Some(&*it.kind), Self::channel_named) else { return };
         let check = |text: &str| match placeholder_id(text) {
             Some(_) if known.is_some() => Ok(None),
-            Some(_) => Err("it is hidden in this file: write the address itself".to_owned()),
+            Some(_) => Err("the address is redacted in this file; provide the actual address".to_owned()),
             None => check_team_address(channel, text).map(Some).map_err(String::from),
         };
         let Some(address) = reader.field(&path, "address", Some(&*it.address), check) else { return };
         let change = EndpointChange { address, secret: it.secret.clone(), ..EndpointChange::default() };
         let endpoint = cx.keyring.endpoint(known.map(|it| &it.endpoint), change, cx.ids);
         let Some(endpoint) = reader.check(&path, endpoint) else { return };
-        let object = Self::requested(&it.name, channel, endpoint);
-        reader
-            .push(path, Desired::Object(Box::new(DesiredObject { nth: 0, object, references: Vec::new() })));
+        let object = Self::requested(&it.name, channel, endpoint, Vec::new());
+        let references = it.handoffs.iter().map(|name| (Kind::Schedule, name.trim().into())).collect();
+        reader.push(path, Desired::Object(Box::new(DesiredObject { nth: 0, object, references })));
     }
 }

@@ -22,6 +22,7 @@ fn said(file: Value) -> String {
         keyring: &keyring,
         ids: &SystemIds,
         priorities: &priorities,
+        address_rules: &pd_channels::AddressRules::default(),
         now: Timestamp::from_millis(1_767_225_600_000),
     };
     match read(cx, serde_json::from_value(file).unwrap()) {

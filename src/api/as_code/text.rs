@@ -30,7 +30,8 @@ pub(super) fn time_of_day(seconds: u32) -> String {
 
 /// Seconds after midnight.
 pub(super) fn seconds_of_day(text: &str) -> Result<u32, String> {
-    parse_time_of_day(text).ok_or_else(|| format!("`{text}` is not a time of the day such as 09:00"))
+    parse_time_of_day(text)
+        .ok_or_else(|| format!("`{text}` is not a valid time of day; expected a value like 09:00"))
 }
 
 /// 1 is Monday.
@@ -43,7 +44,9 @@ pub(super) fn day(number: u8) -> String {
 pub(super) fn day_number(text: &str) -> Result<u8, String> {
     let text = text.to_lowercase();
     let known = (1u8..).zip(DAYS).find(|(_, name)| *name == text || name[..3] == text);
-    known.map(|(number, _)| number).ok_or_else(|| format!("`{text}` is not a day of the week such as monday"))
+    known
+        .map(|(number, _)| number)
+        .ok_or_else(|| format!("invalid weekday `{text}`; expected a name like monday"))
 }
 
 pub(super) fn days(names: &[String]) -> Result<Vec<u8>, String> {
@@ -78,7 +81,7 @@ pub(super) fn timestamp(zone: &Zone, text: &str) -> Result<Timestamp, String> {
     let at = match parse_local(text).filter(|_| text.contains(['T', ' '])) {
         Some(local) => zone.exact(local).map_err(|skipped| format!("{text} in {} {skipped}", zone.name()))?,
         None => Timestamp::parse(text)
-            .ok_or_else(|| format!("`{text}` is not a time such as 2026-01-05T09:00"))?,
+            .ok_or_else(|| format!("`{text}` is not a valid time; expected a value like 2026-01-05T09:00"))?,
     };
     Ok(at.whole_second())
 }
@@ -114,7 +117,7 @@ mod tests {
             ("2026-01-05T09:00:00Z", Ok("2026-01-05T09:00:00Z")),
             ("2026-01-05T09:00:00+05:00", Ok("2026-01-05T04:00:00Z")),
             ("2026-03-29T02:30", Err("the clocks go forward")),
-            ("monday", Err("is not a time")),
+            ("monday", Err("is not a valid time")),
         ] {
             match (timestamp(&zone, text).map(Timestamp::to_iso), expected) {
                 (Ok(found), Ok(expected)) => assert_eq!(found, expected, "{text}"),

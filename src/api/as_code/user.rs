@@ -114,12 +114,7 @@ impl ConfigObject for User {
     fn unmanaged_parts(&self, desired: &Desired) -> Vec<Unmanaged> {
         let Desired::User(desired) = desired else { return Vec::new() };
         let Some(methods) = &desired.contact_methods else { return Vec::new() };
-        let missing = |it: &&ContactMethod| {
-            !methods.iter().any(|desired| {
-                desired.channel == it.channel && desired.address.fingerprint == it.address.fingerprint
-            })
-        };
-        let missing = self.contact_methods.iter().filter(missing);
+        let missing = self.contact_methods.iter().filter(|method| !is_described(self, method, methods));
         missing
             .map(|it| Unmanaged {
                 kind: "contact method",
@@ -128,6 +123,12 @@ impl ConfigObject for User {
             })
             .collect()
     }
+}
+
+/// Whether the file keeps this contact method, possibly with a new address.
+fn is_described(user: &User, method: &ContactMethod, desired: &[NewContactMethod]) -> bool {
+    let mut described = desired.iter().filter_map(|wanted| user.method_described_by(wanted, desired));
+    described.any(|other| other.id == method.id)
 }
 
 impl ConfigContext<'_> {
@@ -171,6 +172,7 @@ struct NamedMethod {
     channel: Channel,
     label: String,
     fingerprint: Arc<str>,
+    is_in_file: bool,
 }
 
 impl Reader<'_> {
@@ -206,7 +208,7 @@ impl Reader<'_> {
         if known.is_none() {
             self.report(
                 path,
-                "the address is hidden in this file and unknown for this user: write the address itself",
+                "the address is redacted in this file and matches none of this user's addresses; provide the full address",
             );
         }
         known.map(Cow::Owned)
@@ -224,18 +226,28 @@ impl Reader<'_> {
         let (read, present) = match self.existing_method(known, channel, &typed, method.country_code) {
             Some((read, present)) => (read, Some(present)),
             None => {
+                let rules = self.cx.address_rules;
                 let read = self.field(path, "address", Some(&*typed), |text| {
-                    check_address(channel, text, method.country_code).map_err(String::from)
+                    rules.check_new(channel, text, method.country_code).map_err(String::from)
                 })?;
                 let present = known.and_then(|user| self.method_by_address(user, channel, &read.address));
                 (read, present)
             }
         };
+        if let Some(note) = self.cx.address_rules.missing_provider_warning(channel)
+            && present.is_none()
+            && !self.read.notes.contains(&note)
+        {
+            self.read.notes.push(note);
+        }
         let address = self.seal(path, known, key, &read.address, present.map(|it| &it.address))?;
         let old = present.and_then(|it| it.secret.as_ref());
         let secret = match &method.secret {
             Some(_) if channel.spec().extra != Some(ExtraField::Secret) => {
-                self.report(&format!("{path}.secret"), "this type has none: leave it out");
+                self.report(
+                    &format!("{path}.secret"),
+                    "this contact method type does not use a secret; remove it",
+                );
                 None
             }
             Some(secret) => self.seal(path, known, key, secret, old),
@@ -289,23 +301,27 @@ impl Reader<'_> {
         email: &str,
     ) -> Vec<NamedMethod> {
         let mut methods: Vec<NamedMethod> = Vec::new();
-        let mut add = |channel, label: &str, fingerprint: &Arc<str>| {
+        let mut add = |channel, label: &str, fingerprint: &Arc<str>, is_in_file| {
             if !methods.iter().any(|it| it.channel == channel && it.fingerprint == *fingerprint) {
                 methods.push(NamedMethod {
                     channel,
                     label: label.to_owned(),
                     fingerprint: fingerprint.clone(),
+                    is_in_file,
                 });
             }
         };
-        for it in desired.iter().copied().flatten() {
-            add(it.channel, &it.label, &it.address.fingerprint);
+        let in_file = desired.unwrap_or_default();
+        for method in in_file {
+            add(method.channel, &method.label, &method.address.fingerprint, true);
         }
-        for it in known.iter().flat_map(|user| &user.contact_methods) {
-            add(it.channel, &it.label, &it.address.fingerprint);
+        if let Some(user) = known {
+            for method in user.contact_methods.iter().filter(|method| !is_described(user, method, in_file)) {
+                add(method.channel, &method.label, &method.address.fingerprint, false);
+            }
         }
         if known.is_none() && desired.is_none() {
-            add(Channel::Email, "Default", &self.cx.keyring.fingerprint(email));
+            add(Channel::Email, "Default", &self.cx.keyring.fingerprint(email), false);
         }
         methods
     }
@@ -320,12 +336,12 @@ impl Reader<'_> {
         let on: Occasion = self.field(path, "on", Some(rule.on.as_deref().unwrap_or("page")), parse_enum)?;
         let (urgency, delay) = if on.is_about_shifts() {
             if !rule.urgency.is_empty() || rule.delay.is_some() {
-                self.report(path, "a rule for shifts has no `urgency` and no `delay`: `before` says when");
+                self.report(path, "shift rules do not support `urgency` or `delay`; use `before` instead");
             }
             (Urgency::High, self.duration(path, "before", rule.before.as_ref()))
         } else {
             if rule.before.is_some() {
-                self.report(path, "only a rule for shifts has `before`: add `on = \"shift_start\"`");
+                self.report(path, "`before` is only valid in shift rules; add `on = \"shift_start\"`");
             }
             let urgency = self.field(path, "urgency", Some(&*rule.urgency), parse_enum)?;
             (urgency, self.duration(path, "delay", rule.delay.as_ref()))
@@ -348,12 +364,16 @@ impl Reader<'_> {
     /// Finds a contact method by its label, or by its type and address.
     fn find<'m>(&self, methods: &'m [NamedMethod], named: &str) -> Result<&'m NamedMethod, String> {
         let named = named.trim();
-        let mut labelled = methods.iter().filter(|it| it.label.trim().eq_ignore_ascii_case(named));
+        let has_label = |method: &&NamedMethod| method.label.trim().eq_ignore_ascii_case(named);
+        // A label in the file hides the same label on a contact method that the file leaves out.
+        let is_in_file = methods.iter().filter(has_label).any(|method| method.is_in_file);
+        let mut labelled = methods.iter().filter(has_label).filter(|method| method.is_in_file == is_in_file);
         match (labelled.next(), labelled.next()) {
             (Some(method), None) => return Ok(method),
             (Some(_), Some(_)) => {
                 return Err(format!(
-                    "several contact methods are called `{named}`: name it by type and address, such as `email ann@example.org`"
+                    "multiple contact methods are named `{named}`; identify one by type and address, such \
+                     as `email ann@example.org`"
                 ));
             }
             (None, _) => {}
@@ -370,7 +390,7 @@ impl Reader<'_> {
         by_address.ok_or_else(|| {
             let labels: Vec<_> = methods.iter().map(|it| format!("`{}`", it.label)).collect();
             let labels = if labels.is_empty() { "none".to_owned() } else { labels.join(", ") };
-            format!("the user has no contact method `{named}`: it has {labels}")
+            format!("the user has no contact method `{named}` (available: {labels})")
         })
     }
 }

@@ -88,7 +88,7 @@ impl ConfigObject for WebhookSubscription {
             (None, None) => (Scope::Account, None),
             (Some(name), None) => (Scope::Service(ServiceId::from(id)), Some((Kind::Service, name))),
             (None, Some(name)) => (Scope::Team(TeamId::from(id)), Some((Kind::Team, name))),
-            (Some(_), Some(_)) => return reader.report(&path, "it has a service and a team: remove one"),
+            (Some(_), Some(_)) => return reader.report(&path, "specify a service or a team, not both"),
         };
         let events = match &it.events {
             Some(events) => events.iter().map(|event| Arc::from(event.trim())).collect(),

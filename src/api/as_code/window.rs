@@ -57,7 +57,7 @@ impl ConfigObject for MaintenanceWindow {
         let weekly = window.weekly.as_ref().and_then(|it| reader.weekly(&format!("{path}.weekly"), it));
         let last = weekly.as_ref().map_or(end, |weekly| weekly.until);
         if last.is_some_and(|last| last <= reader.cx.now) {
-            return reader.read.notes.push(format!("{path}: it has ended, so it is ignored"));
+            return reader.read.notes.push(format!("{path}: ignored because it has already ended"));
         }
         let desired = DesiredWindow {
             description: window.description.trim().into(),

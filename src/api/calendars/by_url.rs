@@ -6,12 +6,12 @@ use std::time::Duration;
 use pd_base::zone::Zone;
 use pd_base::{address, encoding};
 use pd_domain::command::{Actor, Operation};
-use pd_domain::schedule::{Calendar, CalendarUrl, Span};
-use pd_wire::rest::analysis::Finding;
+use pd_domain::schedule::calendar_absences::USERS_MAX;
+use pd_domain::schedule::{Calendar, CalendarUrl, ReadingDetails, Span};
 
-use super::{ical_import, ical_read};
+use super::ical_read::{self, FileAbsences};
+use super::selection::{self, Audience, Selection};
 use crate::deps::Deps;
-use crate::on_call::check::WARNING;
 use crate::rest::error::Error;
 use crate::view::View;
 
@@ -32,15 +32,48 @@ pub(super) fn parse(typed: &str) -> Result<String, Error> {
         .map_err(|refused| Error::invalid(format!("calendar.url: {}: {}", refused.why, refused.cure)))
 }
 
-pub(super) async fn download(deps: &Deps, url: &str) -> Result<String, String> {
-    Ok(encoding::decode(&deps.downloads.read(url, BYTES_MAX).await?, None).text.into_owned())
+pub(super) async fn download(deps: &Deps, url: &str, user_agent: Option<&str>) -> Result<String, String> {
+    let bytes = deps.downloads.read(url, user_agent, BYTES_MAX).await.map_err(|reason| {
+        let host = url::Url::parse(url).ok().and_then(|url| url.host_str().map(str::to_owned));
+        if user_agent.is_none() && host.is_some_and(|host| host.starts_with("outlook.")) {
+            format!("{reason}; Outlook may accept only browsers, so try --user-agent 'Mozilla/5.0 (Linux) Chrome/139'")
+        } else {
+            reason
+        }
+    })?;
+    Ok(encoding::decode(&bytes, None).text.into_owned())
+}
+
+/// Storing part of a feed would put people whose events are missing back on call.
+pub(super) fn require_complete(file: &FileAbsences) -> Result<(), String> {
+    if file.is_truncated {
+        return Err("the download is incomplete: END:VCALENDAR is missing".to_owned());
+    }
+    Ok(())
 }
 
 pub(super) fn seal(deps: &Deps, url: &str, zone: &Zone) -> Result<CalendarUrl, Error> {
     let key = deps.keyring.new_user_key(&*deps.ids);
     let address =
         deps.keyring.seal(&key, url, &*deps.ids).map_err(|error| Error::internal(error.to_string()))?;
-    Ok(CalendarUrl { key, address, time_zone: zone.name().into(), failure: None })
+    Ok(CalendarUrl {
+        key,
+        address,
+        time_zone: zone.name().into(),
+        failure: None,
+        uses_user_zones: false,
+        user_agent: None,
+        doubtful_events: None,
+    })
+}
+
+pub(super) fn open(deps: &Deps, url: &CalendarUrl) -> Result<String, String> {
+    deps.keyring.open(&url.key, &url.address).map_err(|error| error.to_string())
+}
+
+/// The zone of all-day events. `None`: each user's own.
+pub(super) fn zone(url: &CalendarUrl) -> Option<Zone> {
+    (!url.uses_user_zones).then(|| Zone::named_or_utc(&url.time_zone))
 }
 
 pub(super) fn host(view: &View<'_>, url: &CalendarUrl) -> Option<String> {
@@ -50,20 +83,7 @@ pub(super) fn host(view: &View<'_>, url: &CalendarUrl) -> Option<String> {
 
 pub(super) fn problem(calendar: &Calendar) -> Option<String> {
     let failure = calendar.url()?.failure.as_ref()?;
-    Some(format!("not read since {}: {}", failure.since.to_iso(), failure.reason))
-}
-
-/// For `pd check`.
-pub(crate) fn unread(view: &View<'_>) -> Vec<Finding> {
-    let finding = |calendar: &Arc<Calendar>| {
-        let summary = format!(
-            "the calendar {} was {}; its earlier absences still count",
-            calendar.name,
-            problem(calendar)?
-        );
-        Some(Finding::at_all_times(WARNING, "calendar_unread", summary, view.head(&**calendar)))
-    };
-    view.state.calendars.values().filter_map(finding).collect()
+    Some(format!("not synced since {}: {}", failure.since.to_iso(), failure.reason))
 }
 
 /// Reads all calendars with a URL, each hour. Every process does, and writes only what is new.
@@ -89,24 +109,54 @@ pub async fn read_calendars(mut deps: Deps) {
 
 async fn read_again(deps: &Deps, calendar: &Calendar) {
     let Some(url) = calendar.url() else { return };
-    let result = absences(deps, url).await.map_err(Arc::from);
-    if calendar.after_reading(&result, deps.clock.now()).is_none() {
+    let (result, details) = match absences(deps, calendar, url).await {
+        Ok((absences, details)) => (Ok(absences), details),
+        Err(reason) => (Err(Arc::from(reason)), None),
+    };
+    if calendar.after_reading(&result, details.as_deref(), deps.clock.now()).is_none() {
         return;
     }
-    let operation =
-        Operation::RecordCalendar { id: calendar.id, address: url.address.fingerprint.clone(), result };
+    let address = url.address.fingerprint.clone();
+    let operation = Operation::RecordCalendar { id: calendar.id, address, result, details };
     if let Err(error) = deps.commands.submit(Actor::SERVER, None, operation).await {
-        tracing::warn!(%error, calendar = %calendar.id, "cannot store a calendar; it is read again in an hour");
+        tracing::warn!(%error, calendar = %calendar.id, "failed to store calendar; retrying in an hour");
     }
 }
 
-async fn absences(deps: &Deps, url: &CalendarUrl) -> Result<Vec<Span>, String> {
-    let address = deps.keyring.open(&url.key, &url.address).map_err(|error| error.to_string())?;
-    let (text, zone, now) =
-        (download(deps, &address).await?, Zone::named_or_utc(&url.time_zone), deps.clock.now());
-    let read =
-        tokio::task::spawn_blocking(move || ical_read::read(&text, &zone, now).map(|file| file.spans(&zone)));
-    let mut absences = read.await.map_err(|error| error.to_string())??;
-    ical_import::keep_earliest(&mut absences);
-    Ok(absences)
+async fn absences(
+    deps: &Deps,
+    calendar: &Calendar,
+    url: &CalendarUrl,
+) -> Result<(Vec<Span>, Option<Box<ReadingDetails>>), String> {
+    let text = download(deps, &open(deps, url)?, url.user_agent.as_deref()).await?;
+    let state = Arc::clone(&deps.incidents.borrow());
+    let keyring = Arc::clone(&deps.keyring);
+    let now = deps.clock.now();
+    let users = if calendar.has_all_users() && state.users.len() <= USERS_MAX {
+        state.users.keys().copied().collect()
+    } else {
+        calendar.users.clone()
+    };
+    let audience = Audience { users, filter: calendar.filter.clone(), zone: zone(url) };
+    let read = tokio::task::spawn_blocking(move || {
+        if !state.has_format_7() {
+            let zone = audience.first_zone(&state);
+            let file = ical_read::read(&text, &zone, now)?;
+            require_complete(&file)?;
+            let mut absences = file.spans(&zone);
+            selection::keep_earliest(&mut absences);
+            return Ok((absences, None));
+        }
+        let selection = Selection::read(&text, &audience, &state, &keyring, now)?;
+        require_complete(&selection.file)?;
+        let absences = selection.absences(&audience, &state);
+        let details = ReadingDetails {
+            filter: audience.filter,
+            users: audience.users,
+            user_absences: absences.individual,
+            doubtful_events: selection.doubtful_events,
+        };
+        Ok((absences.shared, Some(Box::new(details))))
+    });
+    read.await.map_err(|error| error.to_string())?
 }

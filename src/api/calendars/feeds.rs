@@ -6,11 +6,11 @@ use std::time::Duration;
 use axum::extract::{Path, State as Extract};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::id::{FeedId, UserId};
 use pd_domain::schedule::changes::NewFeed;
 use pd_domain::schedule::{Feed, FeedScope, Span};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed as wire;
 use pd_wire::rest::feed::FeedCreate;
@@ -19,30 +19,25 @@ use pd_wire::rest::reference::Reference;
 use super::ical;
 use crate::configuration::tokens;
 use crate::rest::auth::{find_by_secret, sha256_hex};
-use crate::rest::body::Body;
-use crate::rest::computing::BUDGET;
 use crate::rest::context::{Api, RequestContext};
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of};
 use crate::rest::listing::Order;
-use crate::rest::reply;
 use crate::rest::resource::{Resource, get, list};
-use crate::routes::{Routes, SelfService};
+use crate::routes::Routes;
 use crate::view::View;
+use pd_wire::endpoint::COMPUTE_BUDGET;
 
 /// How far back and ahead a feed goes.
 const BACK: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const AHEAD: Duration = Duration::from_secs(180 * 24 * 60 * 60);
 
 pub(crate) fn routes() -> Routes {
-    let own = SelfService::CheckedByHandler("of one's own shifts");
     Routes::default()
-        .get("/feeds", Observe, list::<Feed>)
-        .post("/feeds", Configure, create)
-        .or_self(own)
-        .get("/feeds/{id}", Observe, get::<Feed>)
-        .delete("/feeds/{id}", Configure, delete)
-        .or_self(own)
+        .add(endpoints::LIST_FEEDS, list::<Feed>)
+        .add(endpoints::CREATE_FEED, create)
+        .add(endpoints::GET_FEED, get::<Feed>)
+        .add(endpoints::DELETE_FEED, delete)
 }
 
 impl Resource for Feed {
@@ -58,18 +53,19 @@ impl Resource for Feed {
             FeedScope::Board(id) => view.reference(id),
         };
         let what = if matches!(self.of, FeedScope::Board(_)) { "board" } else { "shifts" };
-        let summary = of.summary.as_ref().map(|name| format!("{what} of {name}"));
+        let summary = of.summary.as_ref().map(|name| format!("{what} for {name}"));
         Ok(wire::Feed {
             head: Reference { summary, html_url: None, ..view.head(self) },
             of,
             created_at: self.created_at.to_iso(),
+            expires_at: self.expires_at().map(|at| at.to_iso()),
             url: None,
         })
     }
 }
 
 /// Only this answer shows the address.
-async fn create(mut cx: RequestContext, Body(One(new)): Body<One<FeedCreate>>) -> Reply {
+async fn create(mut cx: RequestContext, One(new): One<FeedCreate>) -> Reply<One<wire::Feed>> {
     let kind = new.of.kind.as_deref().unwrap_or_default();
     let of = match kind.strip_suffix("_reference").unwrap_or(kind) {
         "user" => FeedScope::User(id_of("feed.of", &new.of)?),
@@ -96,14 +92,14 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<FeedCreate>>) -
         format!("/ical/{secret}.ics")
     };
     let url = (kept.sha256 == sha256).then(|| cx.links.called(&path));
-    reply::created(wire::Feed { url, ..kept.show(&cx.view()?)? })
+    Ok(One(wire::Feed { url, ..kept.show(&cx.view()?)? }))
 }
 
-async fn delete(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn delete(mut cx: RequestContext, id: String) -> Reply<()> {
     let key: FeedId = id_in_path("feed", &id)?;
     cx.require_permission_for(cx.state.feeds.get(&key).and_then(|feed| user_of(feed.of)))?;
     cx.submit(Feed::DELETE(key), Some(&id)).await?;
-    reply::no_content()
+    Ok(())
 }
 
 /// The user whose shifts the feed shows; `None`: it shows a schedule or a board.
@@ -118,18 +114,17 @@ fn user_of(of: FeedScope) -> Option<UserId> {
 pub(crate) async fn ical(Extract(api): Extract<Arc<Api>>, Path(file): Path<String>) -> Response {
     let state = api.deps.incidents.borrow().clone();
     let find = |secret| find_by_secret(state.feeds.values(), secret, |feed| &feed.sha256);
-    let Some(feed) =
-        file.strip_suffix(".ics").and_then(find).filter(|feed| !matches!(feed.of, FeedScope::Board(_)))
-    else {
-        // The same answer whatever was wrong, so that it reveals nothing about secrets.
-        return Error::not_found("no such calendar").into_response();
-    };
     let now = api.deps.clock.now();
+    let feed = file.strip_suffix(".ics").and_then(find);
+    let Some(feed) = feed.filter(|feed| feed.is_valid(now) && !matches!(feed.of, FeedScope::Board(_))) else {
+        // The same answer whatever was wrong, so that it reveals nothing about secrets.
+        return Error::not_found("calendar not found").into_response();
+    };
     let range = Span { start: now.minus(BACK), end: now.plus(AHEAD) };
     let of = feed.of;
     let kind = HeaderValue::from_static("text/calendar; charset=utf-8");
     let private = HeaderValue::from_static("private, max-age=300");
     let headers = [(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, private)];
     let work = async move { (StatusCode::OK, headers, ical::write(&state, of, range, now)).into_response() };
-    api.computing.run(BUDGET, Box::pin(work)).await
+    api.computing.run(COMPUTE_BUDGET, Box::pin(work)).await
 }

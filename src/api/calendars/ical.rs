@@ -8,7 +8,7 @@ use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::incidents::state::State;
 use pd_domain::schedule::{FeedScope, Schedule, Span, join_by_user};
 
-use crate::on_call::schedules::COST_MAX;
+use crate::rest::ranges::COST_MAX;
 
 /// Maximum length of a line in bytes; longer ones are folded.
 const LINE_MAX: usize = 75;
@@ -32,14 +32,17 @@ pub(crate) fn write(state: &State, of: FeedScope, range: Span, now: Timestamp) -
     let schedules: Vec<&Schedule> = match of {
         FeedScope::Board(_) => Vec::new(),
         FeedScope::Schedule(id) => state.schedules.get(&id).map(|it| &**it).into_iter().collect(),
-        FeedScope::User(id) => {
-            state.schedules.referrers(id).map(|it| &**it).filter(|it| it.names(id, range.start)).collect()
+        FeedScope::User(user) => {
+            let ids = state.schedules_of(user, range.start);
+            ids.iter().filter_map(|id| state.schedules.get(id)).map(|schedule| &**schedule).collect()
         }
     };
-    let all = schedules.iter().fold(0_u64, |all, schedule| all.saturating_add(schedule.cost(range)));
+    let all = schedules
+        .iter()
+        .fold(0_u64, |all, schedule| all.saturating_add(state.render_cost(schedule.id, range)));
     let share = if all > COST_MAX { COST_MAX / schedules.len() as u64 } else { COST_MAX };
     for schedule in schedules {
-        let Some(range) = affordable_range(schedule, range, now, share) else { continue };
+        let Some(range) = affordable_range(state, schedule.id, range, now, share) else { continue };
         let rota = state.resolve_schedule(schedule);
         for (span, user) in join_by_user(&rota.unclipped(rota.shifts(range), range)) {
             if let FeedScope::User(wanted) = of
@@ -56,8 +59,14 @@ pub(crate) fn write(state: &State, of: FeedScope, range: Span, now: Timestamp) -
 }
 
 /// The part of the range around `now` that can be rendered at this cost; `None`: less than a day.
-fn affordable_range(schedule: &Schedule, mut range: Span, now: Timestamp, cost: u64) -> Option<Span> {
-    while schedule.cost(range) > cost {
+fn affordable_range(
+    state: &State,
+    schedule: ScheduleId,
+    mut range: Span,
+    now: Timestamp,
+    cost: u64,
+) -> Option<Span> {
+    while state.render_cost(schedule, range) > cost {
         if range.end.since(range.start) < DAY {
             return None;
         }
@@ -75,7 +84,7 @@ fn event(
     user: UserId,
     now: Timestamp,
 ) {
-    let name = state.users.get(&user).map_or("a removed user", |user| &user.name);
+    let name = state.user_name(user).map_or("a deleted user", |name| name);
     line("BEGIN:VEVENT".to_owned());
     line(format!("UID:{}", uid(schedule.id, user, span.start)));
     line(format!("DTSTAMP:{}", stamp(now)));

@@ -4,103 +4,174 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::schedule::absence::merge_spans;
-use pd_domain::schedule::changes::ABSENCES_MAX;
-use pd_domain::schedule::{Schedule, Span};
-use pd_wire::rest::feed as wire;
+use pd_domain::schedule::changes::{ABSENCES_MAX, CalendarChange};
+use pd_domain::schedule::{Calendar, CalendarUrl, Schedule, Span};
+use pd_wire::rest::feed::{self as wire, CalendarUpdate};
 use pd_wire::rest::schedule::AbsentLayer;
 
-use super::ical_read::{self, FileAbsences};
-use crate::on_call::schedules::COST_MAX;
+use super::selection::{Audience, SelectedAbsences, Selection, keep_earliest};
+use super::{by_url, options, report};
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
+use crate::rest::ranges::COST_MAX;
 
 /// How far ahead to look for layers whose users are all absent.
 const LOOKED_AHEAD: Duration = Duration::from_secs(366 * 86_400);
 /// Maximum number of such times in an answer.
 const ABSENT_LAYERS_MAX: usize = 100;
 
-/// Users whose absences are the same.
-#[derive(Debug)]
-pub(crate) struct Group {
-    pub(crate) users: Vec<UserId>,
-    pub(crate) absences: Vec<Span>,
+/// A calendar file, and where it came from.
+pub(super) struct Source {
+    text: String,
+    url: Option<String>,
+    user_agent: Option<Arc<str>>,
+}
+
+impl Source {
+    /// The file or URL in the request, or else the calendar's stored URL.
+    pub(super) async fn fetch(
+        cx: &RequestContext,
+        old: Option<&Calendar>,
+        update: &mut CalendarUpdate,
+    ) -> Result<Self, Error> {
+        let user_agent = options::user_agent(old, update)?;
+        let url = match (update.ical.take(), &update.url, old.and_then(Calendar::url)) {
+            (Some(_), Some(_), _) => {
+                return Err(Error::invalid("calendar: `url` cannot be combined with `absences` or `ical`"));
+            }
+            (Some(_), None, _) if update.user_agent.is_some() => {
+                return Err(Error::invalid("calendar.user_agent: applies only to a URL, not to a file"));
+            }
+            (Some(text), None, _) => return Ok(Self { text, url: None, user_agent: None }),
+            (None, Some(url), _) => by_url::parse(url)?,
+            (None, None, Some(stored)) => by_url::open(cx.deps(), stored).map_err(Error::internal)?,
+            (None, None, None) if old.is_some() => {
+                return Err(Error::invalid(
+                    "this calendar has no URL, and the titles of its events are not stored; provide its file again",
+                ));
+            }
+            (None, None, None) => return Err(Error::invalid("calendar: provide `ical` or `url`")),
+        };
+        let _download = cx.large_bodies().downloads.acquire().await.ok();
+        let text = by_url::download(cx.deps(), &url, user_agent.as_deref()).await;
+        let text = text.map_err(|why| Error::invalid(format!("calendar.url: download failed: {why}")))?;
+        Ok(Self { text, url: Some(url), user_agent })
+    }
+
+    pub(super) fn select(&self, cx: &RequestContext, audience: &Audience) -> Result<Selection, Error> {
+        Selection::read(&self.text, audience, &cx.state, &cx.deps().keyring, cx.deps().clock.now())
+            .map_err(|error| Error::invalid(format!("calendar.ical: {error}")))
+    }
+}
+
+/// Users who share a calendar, and their absences.
+struct Group {
+    users: Vec<UserId>,
+    absences: SelectedAbsences,
     /// Of the first user.
-    pub(crate) zone: Zone,
+    zone: Zone,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Reading {
-    Once,
-    /// Users of different zones are separate groups in any case: the file may get whole days later.
-    Regularly,
+pub(super) enum Grouping {
+    /// If all events apply to all users, each time zone gets its own calendar.
+    ByZone,
+    OneCalendar,
 }
 
-/// Reads a file: the absences, and a report. Whole days are in `zone`, or without it in each user's own zone; users
-/// whose days begin at other times are separate groups. There is always at least one group.
-pub(crate) async fn groups(
+/// The calendars that a file leads to, without their names, and a report. There is always at least one.
+pub(super) async fn calendars(
     cx: &RequestContext,
-    text: &str,
-    users: &[UserId],
-    zone: Option<Zone>,
-    reading: Reading,
-) -> Result<(Vec<Group>, wire::Import), Error> {
-    let home = |id: &UserId| match (&zone, cx.state.users.get(id)) {
-        (Some(zone), _) => zone.clone(),
-        (None, Some(user)) => Zone::named_or_utc(&user.time_zone),
-        (None, None) => Zone::utc(),
+    source: &Source,
+    audience: &Audience,
+    grouping: Grouping,
+) -> Result<(Vec<CalendarChange>, wire::Import), Error> {
+    let selection = source.select(cx, audience)?;
+    if source.url.is_some() {
+        by_url::require_complete(&selection.file)
+            .map_err(|why| Error::invalid(format!("calendar.url: {why}")))?;
+    }
+    let has_all_users = audience.filter.as_ref().is_some_and(|filter| filter.all_users);
+    let is_one_calendar = grouping == Grouping::OneCalendar || selection.names_people || has_all_users;
+    let groups = if is_one_calendar {
+        let absences = selection.absences(audience, &cx.state);
+        vec![Group { users: audience.users.clone(), absences, zone: audience.first_zone(&cx.state) }]
+    } else {
+        groups_by_zone(cx, &selection, audience, source.url.is_some()).await
     };
-    let first = users.first().map_or_else(|| zone.clone().unwrap_or_else(Zone::utc), home);
-    let found = ical_read::read(text, &first, cx.deps().clock.now())
-        .map_err(|error| Error::invalid(format!("calendar.ical: {error}")))?;
-    let mut groups = vec![Group { users: Vec::new(), absences: found.spans(&first), zone: first.clone() }];
+    let mut import = report::import(&cx.view()?, &selection);
+    if let Some(start) = groups.iter().filter_map(|group| group.absences.dropped_from).min() {
+        let reason = format!(
+            "were skipped: calendars are limited to {ABSENCES_MAX} events; import again before that date"
+        );
+        import
+            .skipped
+            .insert(0, wire::Skipped { event: format!("events from {} onward", start.to_iso()), reason });
+    }
+    let mut changes = Vec::new();
+    for group in groups {
+        let url = source.url.as_ref().map(|url| by_url::seal(cx.deps(), url, &group.zone)).transpose()?;
+        let url = url.map(|url| CalendarUrl {
+            uses_user_zones: is_one_calendar && audience.zone.is_none(),
+            user_agent: source.user_agent.clone(),
+            doubtful_events: selection.doubtful_events.filter(|_| cx.state.has_format_7()),
+            ..url
+        });
+        changes.push(CalendarChange {
+            name: None,
+            users: Some(group.users),
+            absences: Some(group.absences.shared),
+            url,
+            filter: audience.filter.clone(),
+            user_absences: group.absences.individual,
+        });
+    }
+    Ok((changes, import))
+}
+
+/// Groups the users whose days begin at the same times. A feed that `is_refreshed` may get all-day events later, so its
+/// zones are kept apart in any case.
+async fn groups_by_zone(
+    cx: &RequestContext,
+    selection: &Selection,
+    audience: &Audience,
+    is_refreshed: bool,
+) -> Vec<Group> {
+    let group = |zone: Zone| {
+        let mut shared = selection.file.spans(&zone);
+        let dropped_from = keep_earliest(&mut shared);
+        Group {
+            users: Vec::new(),
+            absences: SelectedAbsences { shared, individual: Vec::new(), dropped_from },
+            zone,
+        }
+    };
+    let mut groups = vec![group(audience.first_zone(&cx.state))];
     // By name of the zone, so that each is computed once.
-    let mut zones: BTreeMap<String, usize> = BTreeMap::from([(first.name().to_owned(), 0)]);
-    for user in users {
+    let mut places = BTreeMap::from([(groups[0].zone.name().to_owned(), 0)]);
+    for user in &audience.users {
         if !cx.state.users.contains_key(user) {
             // The first command is rejected for this unknown user, before anything changes.
             groups[0].users.push(*user);
             continue;
         }
-        let theirs = home(user);
-        let place = match zones.get(theirs.name()).copied() {
-            Some(place) => place,
-            None => {
-                tokio::task::yield_now().await;
-                let absences = found.spans(&theirs);
-                let same =
-                    groups.iter().position(|group| group.absences == absences && reading == Reading::Once);
-                let place = same.unwrap_or(groups.len());
-                if same.is_none() {
-                    groups.push(Group { users: Vec::new(), absences, zone: theirs.clone() });
-                }
-                zones.insert(theirs.name().to_owned(), place);
-                place
+        let zone = audience.zone_of(&cx.state, *user);
+        let name = zone.name().to_owned();
+        if !places.contains_key(&name) {
+            tokio::task::yield_now().await;
+            let new = group(zone);
+            let same = groups.iter().position(|known| known.absences.shared == new.absences.shared);
+            let place = same.filter(|_| !is_refreshed).unwrap_or(groups.len());
+            if place == groups.len() {
+                groups.push(new);
             }
-        };
-        groups[place].users.push(*user);
+            places.insert(name.clone(), place);
+        }
+        groups[places[&name]].users.push(*user);
     }
-    let FileAbsences { past, mut skipped, more_skipped, .. } = found;
-    if let Some(left) = groups.iter_mut().filter_map(|group| keep_earliest(&mut group.absences)).min() {
-        let words =
-            format!("are left out: a calendar holds {ABSENCES_MAX} events, so import it again by then");
-        skipped.insert(0, (format!("all from {} on", left.to_iso()), words));
-    }
-    let skipped = skipped.into_iter().map(|(event, reason)| wire::Skipped { event, reason }).collect();
-    Ok((groups, wire::Import { past, skipped, more_skipped, absent_layers: Vec::new(), others: Vec::new() }))
-}
-
-/// Keeps as many spans as a calendar holds, earliest first. Returns the start of the first one that is dropped.
-pub(super) fn keep_earliest(spans: &mut Vec<Span>) -> Option<Timestamp> {
-    if spans.len() > ABSENCES_MAX {
-        *spans = merge_spans(std::mem::take(spans));
-    }
-    let left = spans.get(ABSENCES_MAX)?.start;
-    spans.truncate(ABSENCES_MAX);
-    Some(left)
+    groups
 }
 
 /// Times when all users of a layer are absent, in the schedules that name these users.

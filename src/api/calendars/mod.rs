@@ -2,51 +2,50 @@
 
 pub(crate) mod by_url;
 pub(crate) mod feeds;
+pub(crate) mod findings;
 pub(crate) mod ical;
 pub(crate) mod ical_import;
 pub(crate) mod ical_read;
+mod options;
+mod report;
+mod selection;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::extract::Path;
+use pd_base::access::Access;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::id::{CalendarId, UserId};
+use pd_domain::schedule::calendar_filter::CalendarFilter;
 use pd_domain::schedule::changes::CalendarChange;
 use pd_domain::schedule::{Calendar, Span};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed as wire;
 use pd_wire::rest::feed::CalendarUpdate;
 use pd_wire::rest::reference::Reference;
+use pd_wire::rest::shifts::Effect;
 
-use self::ical_import::Reading;
-use super::routes::{Routes, SelfService};
-use super::view::View;
-use crate::rest::body::{Body, LargeBody};
+use self::ical_import::{Grouping, Source};
+use self::selection::Audience;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::fields::{self, ids_of};
 use crate::rest::listing::Order;
-use crate::rest::reply;
 use crate::rest::resource::{Resource, delete, get, list};
+use crate::routes::Routes;
+use crate::view::View;
 
 pub(super) fn routes() -> Routes {
-    let own = SelfService::CheckedByHandler("of oneself alone");
     Routes::default()
-        .get("/calendars", Observe, list::<Calendar>)
-        .post("/calendars", Configure, create)
-        .computes()
-        .or_self(own)
-        .get("/calendars/{id}", Observe, get::<Calendar>)
-        .put("/calendars/{id}", Configure, update)
-        .computes()
-        .or_self(own)
-        .put("/calendars/{id}/settings", Configure, change_settings)
-        .computes()
-        .delete("/calendars/{id}", Configure, remove)
-        .or_self(own)
+        .add(endpoints::LIST_CALENDARS, list::<Calendar>)
+        .add(endpoints::CREATE_CALENDAR, create)
+        .add(endpoints::GET_CALENDAR, get::<Calendar>)
+        .add(endpoints::UPDATE_CALENDAR, update)
+        .add(endpoints::UPDATE_CALENDAR_SETTINGS, change_settings)
+        .add(endpoints::PREVIEW_NEW_CALENDAR, preview_new)
+        .add(endpoints::PREVIEW_CALENDAR, preview_existing)
+        .add(endpoints::DELETE_CALENDAR, remove)
 }
 
 impl Resource for Calendar {
@@ -56,11 +55,23 @@ impl Resource for Calendar {
 
     fn show(&self, view: &View<'_>) -> Result<wire::Calendar, Error> {
         let absence = |span: &Span| wire::Absence { start: span.start.to_iso(), end: span.end.to_iso() };
+        let (absences, individual) = match self.users[..] {
+            [user] => (BTreeSet::from_iter(self.absences_of(user)), &[][..]),
+            _ => (self.absences.iter().copied().collect(), &self.user_absences[..]),
+        };
+        let user_absences = individual.iter().map(|entry| wire::UserAbsences {
+            users: entry.users.iter().map(|id| view.reference(*id)).collect(),
+            absences: entry.absences.iter().map(absence).collect(),
+        });
         Ok(wire::Calendar {
             head: Reference { html_url: None, ..view.head(self) },
             name: self.name.to_string(),
             users: self.users.iter().map(|id| view.reference(*id)).collect(),
-            absences: self.absences.iter().map(absence).collect(),
+            all_users: self.has_all_users(),
+            absences: absences.iter().map(absence).collect(),
+            user_absences: user_absences.collect(),
+            filter: self.filter.as_ref().map(options::show_filter),
+            user_agent: self.url().and_then(|url| url.user_agent.as_deref()).map(str::to_owned),
             read_at: self.read_at.to_iso(),
             host: self.url().and_then(|url| by_url::host(view, url)),
             problem: by_url::problem(self),
@@ -69,24 +80,22 @@ impl Resource for Calendar {
     }
 }
 
-async fn create(
-    mut cx: RequestContext,
-    LargeBody(One(new), _place): LargeBody<One<CalendarUpdate>>,
-) -> Reply {
+async fn create(mut cx: RequestContext, One(new): One<CalendarUpdate>) -> Reply<One<wire::Calendar>> {
     let CalendarChanges { first, others, import } = change(&cx, None, new).await?;
     let id = cx.submit_new(Operation::CreateCalendar(Box::new(first)), None, "calendar").await?;
     let others = set_other_calendars(&mut cx, others, Vec::new()).await?;
-    reply::created(calendar_with_import(&cx, id.as_str(), import, &others)?)
+    Ok(One(calendar_with_import(&cx, id.as_str(), import, &others)?))
 }
 
 async fn update(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    LargeBody(One(update), _place): LargeBody<One<CalendarUpdate>>,
-) -> Reply {
-    cx.require_permission_for(cx.object::<Calendar>(&id).ok().and_then(|it| only_user(&it.users)))?;
+    id: String,
+    One(update): One<CalendarUpdate>,
+) -> Reply<One<wire::Calendar>> {
+    cx.require_permission_for(owner(&cx, &id))?;
     let old = cx.object::<Calendar>(&id)?;
-    let named = update.users.is_some() && (update.ical.is_some() || update.url.is_some());
+    let named = (update.users.is_some() || update.all_users == Some(true))
+        && (update.ical.is_some() || update.url.is_some());
     let CalendarChanges { first, mut others, import } = change(&cx, Some(&old), update).await?;
     let name = first.name.clone().unwrap_or_else(|| old.name.clone());
     // The calendars of the last import for the same users.
@@ -99,25 +108,68 @@ async fn update(
     others.iter_mut().for_each(|other| other.name = Some(name.clone()));
     cx.submit(Operation::UpdateCalendar { id: old.id, change: Box::new(first) }, Some(&id)).await?;
     let others = set_other_calendars(&mut cx, others, known).await?;
-    reply::one(calendar_with_import(&cx, &id, import, &others)?)
+    Ok(One(calendar_with_import(&cx, &id, import, &others)?))
 }
 
-/// Changes the name or the users, and says what that does to shifts.
+/// Changes anything but the file or URL, and says what that does to shifts.
 async fn change_settings(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(update)): Body<One<CalendarUpdate>>,
-) -> Reply {
-    let users = update.users.map(|users| ids_of("calendar.users", users.iter())).transpose()?;
-    let change =
-        Box::new(CalendarChange { name: update.name.map(Into::into), users, ..CalendarChange::default() });
-    let id = cx.object::<Calendar>(&id)?.id;
-    reply::one(cx.change_shifts(Operation::UpdateCalendar { id, change }).await?.0)
+    id: String,
+    One(update): One<CalendarUpdate>,
+) -> Reply<One<Effect>> {
+    let old = cx.object::<Calendar>(&id)?;
+    let update = CalendarUpdate { absences: None, ical: None, url: None, time_zone: None, ..update };
+    let (change, warnings) = settings_change(&cx, &old, update).await?;
+    let operation = Operation::UpdateCalendar { id: old.id, change: Box::new(change) };
+    let (mut effect, _) = cx.change_shifts(operation).await?;
+    effect.warnings.extend(warnings);
+    Ok(One(effect))
 }
 
-async fn remove(cx: RequestContext, Path(id): Path<String>) -> Reply {
-    cx.require_permission_for(cx.object::<Calendar>(&id).ok().and_then(|it| only_user(&it.users)))?;
-    delete::<Calendar>(cx, Path(id)).await
+async fn preview_new(
+    cx: RequestContext,
+    One(mut new): One<CalendarUpdate>,
+) -> Reply<One<wire::CalendarPreview>> {
+    let audience = options::audience(&cx, None, &new)?;
+    if audience.users.is_empty() {
+        return Err(Error::invalid("calendar: provide `users` or `all_users`"));
+    }
+    let selection = Source::fetch(&cx, None, &mut new).await?.select(&cx, &audience)?;
+    Ok(One(report::preview(&cx.view()?, &selection, &audience)))
+}
+
+async fn preview_existing(
+    cx: RequestContext,
+    id: String,
+    One(mut update): One<CalendarUpdate>,
+) -> Reply<One<wire::CalendarPreview>> {
+    let owner = owner(&cx, &id);
+    cx.require_permission_for(owner)?;
+    let old = cx.object::<Calendar>(&id)?;
+    let is_stored_feed = update.ical.is_none() && update.url.is_none();
+    let mut audience = options::audience(&cx, Some(&old), &update)?;
+    if is_stored_feed && audience.zone.is_none() {
+        audience.zone = stored_zone(&cx, &old);
+    }
+    let selection = Source::fetch(&cx, Some(&old), &mut update).await?.select(&cx, &audience)?;
+    let mut preview = report::preview(&cx.view()?, &selection, &audience);
+    // The stored URL is a secret, and titles can say who is ill.
+    let may_read_titles = cx.access() >= Access::Administer || (owner.is_some() && owner == cx.token.user);
+    if is_stored_feed && !may_read_titles {
+        report::hide_titles(&mut preview);
+    }
+    Ok(One(preview))
+}
+
+async fn remove(cx: RequestContext, id: String) -> Reply<()> {
+    cx.require_permission_for(owner(&cx, &id))?;
+    delete::<Calendar>(cx, id).await
+}
+
+/// The user whose own calendar this is.
+fn owner(cx: &RequestContext, id: &str) -> Option<UserId> {
+    let calendar = cx.object::<Calendar>(id).ok()?;
+    only_user(&calendar.users).filter(|_| !calendar.has_all_users())
 }
 
 fn only_user(users: &[UserId]) -> Option<UserId> {
@@ -159,57 +211,96 @@ struct CalendarChanges {
 async fn change(
     cx: &RequestContext,
     old: Option<&Calendar>,
-    update: CalendarUpdate,
+    mut update: CalendarUpdate,
 ) -> Result<CalendarChanges, Error> {
-    let CalendarUpdate { name, users, absences, ical, url, time_zone } = update;
-    let zone = time_zone.map(|name| fields::time_zone("calendar.time_zone", &name)).transpose()?;
-    let zone = zone.map(|name| Zone::named_or_utc(&name));
-    let users: Option<Vec<UserId>> = users.map(|users| ids_of("calendar.users", users.iter())).transpose()?;
-    let name: Option<Arc<str>> = name.map(Into::into);
-    let whose = users.as_deref().or(old.map(|old| &*old.users)).unwrap_or_default();
-    cx.require_permission_for(only_user(whose))?;
-    let url = url.as_deref().map(by_url::parse).transpose()?;
-    let (ical, reading) = match &url {
-        Some(_) if ical.is_some() || absences.is_some() => {
-            return Err(Error::invalid("calendar: give `url` without `absences` and `ical`"));
+    let audience = options::audience(cx, old, &update)?;
+    let name: Option<Arc<str>> = update.name.as_deref().map(Into::into);
+    let has_users = update.users.is_some() || update.all_users == Some(true);
+    if update.absences.is_some() && update.url.is_some() {
+        return Err(Error::invalid("calendar: `url` cannot be combined with `absences` or `ical`"));
+    }
+    if update.absences.is_some() && update.ical.is_some() {
+        return Err(Error::invalid("calendar: specify either `absences` or `ical`, not both"));
+    }
+    if update.ical.is_some() || update.url.is_some() {
+        let source = Source::fetch(cx, old, &mut update).await?;
+        let (changes, import) = ical_import::calendars(cx, &source, &audience, Grouping::ByZone).await?;
+        let mut changes = changes.into_iter().map(|change| CalendarChange { name: name.clone(), ..change });
+        let mut first = changes.next().unwrap_or_default();
+        first.users = first.users.filter(|_| has_users || old.is_some());
+        return Ok(CalendarChanges { first, others: changes.collect(), import: Some(import) });
+    }
+    let first = match old {
+        Some(old) if update.absences.is_none() => settings_change(cx, old, update).await?.0,
+        _ => {
+            let zone = audience.zone.unwrap_or_else(Zone::utc);
+            CalendarChange {
+                name,
+                users: has_users.then_some(audience.users),
+                absences: update.absences.map(|absences| spans(zone, &absences)).transpose()?,
+                filter: audience.filter,
+                ..CalendarChange::default()
+            }
         }
-        Some(url) => {
-            let text = by_url::download(cx.deps(), url).await;
-            (
-                Some(text.map_err(|why| Error::invalid(format!("calendar.url: cannot read it: {why}")))?),
-                Reading::Regularly,
-            )
-        }
-        None => (ical, Reading::Once),
-    };
-    let one = |users, absences| CalendarChange { name: name.clone(), users, absences, url: None };
-    let first = match (absences, ical) {
-        (Some(_), Some(_)) => {
-            return Err(Error::invalid("calendar: give either `absences` or `ical`, not both"));
-        }
-        (Some(absences), None) => one(users, Some(spans(zone.unwrap_or_else(Zone::utc), &absences)?)),
-        (None, Some(text)) => {
-            let (groups, import) = ical_import::groups(cx, &text, whose, zone, reading).await?;
-            let all_in_one = groups.len() == 1;
-            let groups = groups.into_iter().map(|group| {
-                let users = if all_in_one { users.clone() } else { Some(group.users) };
-                let url = url.as_ref().map(|url| by_url::seal(cx.deps(), url, &group.zone)).transpose()?;
-                Ok(CalendarChange { url, ..one(users, Some(group.absences)) })
-            });
-            let mut groups = groups.collect::<Result<Vec<_>, Error>>()?.into_iter();
-            let first = groups.next().unwrap_or_default();
-            return Ok(CalendarChanges { first, others: groups.collect(), import: Some(import) });
-        }
-        (None, None) => one(users, None),
     };
     Ok(CalendarChanges { first, others: Vec::new(), import: None })
+}
+
+/// A change without a new file or URL, and warnings about it. The stored URL is read again if the result may differ.
+async fn settings_change(
+    cx: &RequestContext,
+    old: &Calendar,
+    mut update: CalendarUpdate,
+) -> Result<(CalendarChange, Vec<String>), Error> {
+    let audience = Audience { zone: stored_zone(cx, old), ..options::audience(cx, Some(old), &update)? };
+    let without_reading = CalendarChange {
+        name: update.name.as_deref().map(Into::into),
+        users: (update.users.is_some() || update.all_users == Some(true)).then(|| audience.users.clone()),
+        filter: audience.filter.clone(),
+        ..CalendarChange::default()
+    };
+    let rules = |filter: &Option<CalendarFilter>| CalendarFilter {
+        all_users: false,
+        ..filter.clone().unwrap_or_else(CalendarFilter::unfiltered)
+    };
+    let has_new_options = rules(&audience.filter) != rules(&old.filter) || update.user_agent.is_some();
+    let has_new_users = audience.users.iter().any(|user| !old.users.contains(user));
+    let is_filtered = rules(&old.filter) != CalendarFilter::unfiltered();
+    let needs_refetch = has_new_options || (has_new_users && is_filtered && old.url().is_some());
+    if !needs_refetch {
+        let mut warnings = Vec::new();
+        if has_new_users && !old.user_absences.is_empty() {
+            warnings.push("import the calendar's file again to add the new users' time off".to_owned());
+        }
+        return Ok((without_reading, warnings));
+    }
+    let source = Source::fetch(cx, Some(old), &mut update).await?;
+    let (changes, import) = ical_import::calendars(cx, &source, &audience, Grouping::OneCalendar).await?;
+    let change =
+        CalendarChange { name: without_reading.name, ..changes.into_iter().next().unwrap_or_default() };
+    let mut warnings = Vec::new();
+    if !import.unmatched.is_empty() {
+        warnings.push(format!(
+            "names that match no user: {}; run `pd calendar preview {}` to list them",
+            import.unmatched.len(),
+            old.id
+        ));
+    }
+    Ok((change, warnings))
+}
+
+/// The zone of a calendar's all-day events. `None`: each user's own, which is assumed if all of them are in that zone.
+fn stored_zone(cx: &RequestContext, calendar: &Calendar) -> Option<Zone> {
+    let zone = calendar.url().and_then(by_url::zone)?;
+    let mut users = calendar.users.iter().filter_map(|user| cx.state.users.get(user));
+    users.any(|user| *user.time_zone != *zone.name()).then_some(zone)
 }
 
 fn spans(zone: Zone, absences: &[wire::Absence]) -> Result<Vec<Span>, Error> {
     let absences = absences.iter().enumerate();
     let span = |(n, absence): (usize, &wire::Absence)| {
         let at = |field: &str, text: &str| {
-            crate::on_call::schedules::parse_time(&zone, &format!("calendar.absences[{n}].{field}"), text)
+            crate::rest::ranges::parse_time(&zone, &format!("calendar.absences[{n}].{field}"), text)
         };
         Ok(Span { start: at("start", &absence.start)?, end: at("end", &absence.end)? })
     };
@@ -229,6 +320,7 @@ fn calendar_with_import(
     let users = others.iter().flat_map(|other| &other.users).chain(&calendar.users).copied().collect();
     let import = wire::Import {
         absent_layers: ical_import::absent_layers(cx, &users)?,
+        warnings: cx.time_off_warnings(&users)?,
         others: others.into_iter().map(|other| other.show(&view)).collect::<Result<_, _>>()?,
         ..import
     };

@@ -1,16 +1,14 @@
 //! `/audit/records`: who changed what in the configuration.
 
-use http::StatusCode;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::Administer;
 use pd_domain::audit::Change;
+use pd_wire::endpoints;
 use pd_wire::rest::audit as wire;
 use pd_wire::rest::reference::Reference;
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
 
@@ -18,11 +16,11 @@ const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: usize = 1_000;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/audit/records", Administer, records)
+    Routes::default().add(endpoints::LIST_AUDIT_RECORDS, records)
 }
 
 /// The newest first.
-async fn records(cx: RequestContext) -> Reply {
+async fn records(cx: RequestContext) -> Reply<wire::Records> {
     let asked = RecordQuery::parse(&cx)?;
     let view = cx.view()?;
     let mut found: Vec<&Change> = Vec::new();
@@ -43,7 +41,7 @@ async fn records(cx: RequestContext) -> Reply {
         limit: u32::try_from(asked.limit).unwrap_or(u32::MAX),
         next_cursor: next,
     };
-    Ok(reply::json(StatusCode::OK, &answer))
+    Ok(answer)
 }
 
 /// The names of resource types: in filters and paths, and in records.
@@ -81,11 +79,13 @@ impl RecordQuery {
         };
         let before = match query.get("cursor").filter(|text| !text.is_empty()) {
             None => u64::MAX,
-            Some(text) => text.parse().map_err(|_| wrong("cursor", text, "a cursor from an answer"))?,
+            Some(text) => {
+                text.parse().map_err(|_| wrong("cursor", text, "a cursor from a previous response"))?
+            }
         };
         let time = |name: &str| {
             let text = query.get(name);
-            let expected = "a time in ISO 8601";
+            let expected = "an ISO 8601 timestamp";
             text.map(|text| Timestamp::parse(text).ok_or_else(|| wrong(name, text, expected))).transpose()
         };
         let actions: Vec<String> = query.all("actions").map(str::to_owned).collect();

@@ -1,15 +1,14 @@
 //! `/configuration`: an addition of `pd`. Exports and applies everything that configuration files may hold.
 
 pub(crate) mod audit;
+mod deletion_check;
 pub mod sandbox;
 pub mod tokens;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::{Administer, Configure, Observe};
 use pd_domain::command::{CommandOutput, Operation, Rejection};
 use pd_domain::desired::{Deletion, Desired, fold_name};
 use pd_domain::id::PriorityId;
@@ -17,15 +16,16 @@ use pd_domain::incident::Agent;
 use pd_domain::incidents::decide::{dry_run_configuration, keeps_administrator};
 use pd_domain::incidents::state::State;
 use pd_domain::team::Team;
+use pd_wire::configuration::Configuration;
 use pd_wire::configuration::{Apply, Change, Field, Plan, Rename, UnmanagedObject};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
 use serde::Serialize;
 
-use super::routes::Routes;
 use crate::as_code::{self, ConfigContext, DesiredConfig, Unmanaged, export_marked};
-use crate::rest::body::LargeBody;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
+use crate::routes::Routes;
 
 /// Number of objects tried before other tasks may run.
 const STEP: usize = 50;
@@ -44,51 +44,50 @@ const FIELD_NAMES: [(&str, &str); 4] = [
 /// The size of its body bounds the work for a configuration, and no budget ends it half applied.
 pub(super) fn routes() -> Routes {
     Routes::default()
-        .get("/configuration", Observe, export)
-        .computes()
-        .post("/configuration", Administer, apply)
-        .computes_for(Duration::MAX)
-        .post("/configuration/on_call", Configure, apply_on_call)
-        .computes_for(Duration::MAX)
-        .post("/configuration/without_users", Configure, apply_without_users)
-        .computes_for(Duration::MAX)
+        .add(endpoints::EXPORT_CONFIGURATION, export)
+        .add(endpoints::CHECK_DELETION, deletion_check::check)
+        .add(endpoints::APPLY, apply)
+        .add(endpoints::APPLY_ON_CALL, apply_on_call)
+        .add(endpoints::APPLY_WITHOUT_USERS, apply_without_users)
 }
 
-async fn export(cx: RequestContext) -> Reply {
+async fn export(cx: RequestContext) -> Reply<One<Configuration>> {
     let priorities = priorities(&cx)?;
     let now = cx.deps().clock.now();
     let viewer = cx.view()?.viewer;
-    reply::one(as_code::export(config_context(&cx, &cx.state, &priorities, now), &viewer))
+    Ok(One(as_code::export(config_context(&cx, &cx.state, &priorities, now), &viewer)))
 }
 
 /// Plans the changes, and applies them unless it is a dry run.
-async fn apply(mut cx: RequestContext, LargeBody(asked, _place): LargeBody<Apply>) -> Reply {
+async fn apply(mut cx: RequestContext, asked: Apply) -> Reply<One<Plan>> {
     let (dry_run, expect) = (asked.dry_run, asked.expect.clone());
     let DryRun { plan, desired: wanted, state } = plan(&cx, asked).await?;
     if dry_run {
-        return reply::one(plan);
+        return Ok(One(plan));
     }
     if expect.is_some_and(|seen| seen != plan.digest) {
         return Err(Error::conflict(
-            "the configuration has changed since the plan was made: check the new plan",
+            "the configuration has changed since the plan was created; review the new plan",
         ));
     }
     submit_commands(&mut cx, wanted, &state).await?;
-    reply::one(Plan { applied: true, ..plan })
+    Ok(One(Plan { applied: true, ..plan }))
 }
 
 /// The same for schedules and escalation policies alone, which managers may change, too.
-async fn apply_on_call(cx: RequestContext, body: LargeBody<Apply>) -> Reply {
-    if !body.0.configuration.is_on_call_only() {
-        return Err(Error::invalid("configuration: only schedules and escalation_policies are taken here"));
+async fn apply_on_call(cx: RequestContext, body: Apply) -> Reply<One<Plan>> {
+    if !body.configuration.is_on_call_only() {
+        return Err(Error::invalid(
+            "configuration: only schedules and escalation_policies are accepted by this endpoint",
+        ));
     }
     apply(cx, body).await
 }
 
 /// The same for all that managers may change.
-async fn apply_without_users(cx: RequestContext, body: LargeBody<Apply>) -> Reply {
-    if body.0.configuration.users.is_some() {
-        return Err(Error::invalid("configuration: users are not taken here"));
+async fn apply_without_users(cx: RequestContext, body: Apply) -> Reply<One<Plan>> {
+    if body.configuration.users.is_some() {
+        return Err(Error::invalid("configuration: users are not accepted by this endpoint"));
     }
     apply(cx, body).await
 }
@@ -138,11 +137,13 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
     changes.extend(as_code::changes(&export_marked(before, &drawn), &export_marked(after, &drawn)));
     tokio::task::yield_now().await;
     let effects = as_code::effects(&cx.state, after);
-    notes.extend(effects.skipped.iter().map(|name| {
-        format!(
-            "schedules[\"{name}\"]: changes of who is on call were not computed, because that would take too long"
-        )
-    }));
+    notes.extend(effects.notes);
+    for (id, spans) in &effects.changed {
+        if let Some(schedule) = state.schedules.get(id) {
+            notes.extend(cx.conflict_warnings(&state, schedule, spans)?);
+        }
+    }
+    notes.extend(cx.policy_warnings(&state)?);
     let unnamed = unnamed
         .into_iter()
         .map(|it| UnmanagedObject { kind: it.kind.to_owned(), name: it.name.clone() })
@@ -159,7 +160,7 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
 fn renaming(cx: &RequestContext, Rename { kind, id, to }: Rename) -> Result<(Desired, Change), Error> {
     let label = kind.names().label;
     let found = id.parse().ok().and_then(|id| Some((id, cx.state.object(kind, id)?.name().to_owned())));
-    let (id, name) = found.ok_or_else(|| Error::invalid(format!("rename: no {label} with the id {id}")))?;
+    let (id, name) = found.ok_or_else(|| Error::invalid(format!("rename: {label} {id} not found")))?;
     let fields = vec![Field { path: "name".to_owned(), before: Some(name.clone()), after: Some(to.clone()) }];
     Ok((
         Desired::Renamed(kind, id, to.trim().into()),
@@ -173,7 +174,8 @@ fn config_context<'a>(
     priorities: &'a BTreeMap<String, PriorityId>,
     now: Timestamp,
 ) -> ConfigContext<'a> {
-    ConfigContext { state, keyring: &cx.deps().keyring, ids: &*cx.deps().ids, priorities, now }
+    let address_rules = &cx.deps().settings.address_rules;
+    ConfigContext { state, keyring: &cx.deps().keyring, ids: &*cx.deps().ids, priorities, address_rules, now }
 }
 
 fn priorities(cx: &RequestContext) -> Result<BTreeMap<String, PriorityId>, Error> {
@@ -186,7 +188,7 @@ fn refuse_self_removal(cx: &RequestContext, nameless: &[Unmanaged]) -> Result<()
     let oneself = cx.token.user.map(Deletion::User);
     match nameless.iter().find(|it| Some(it.deletion) == oneself) {
         Some(it) => Err(Error::invalid(format!(
-            "users: pruning would remove your own user `{}`, and your token with it: add that user to the file",
+            "users: pruning would remove your own user `{}` and your token; add that user to the file",
             it.name
         ))),
         None => Ok(()),
@@ -251,7 +253,7 @@ async fn submit_commands(cx: &mut RequestContext, wanted: Vec<Desired>, after: &
                 return error;
             }
             error.with_line(format!(
-                "{done} of {all} parts were applied before the error: apply it again to continue"
+                "{done} of {all} parts were applied before the error; apply the configuration again to continue"
             ))
         })?;
     }
@@ -272,18 +274,21 @@ fn split_commands(wanted: Vec<Desired>, teams: &BTreeMap<String, usize>) -> Resu
         let bytes = bytes(&it)?;
         if bytes > OBJECT_BYTES_MAX {
             return Err(Error::too_large(format!(
-                "one object has {bytes} bytes, and at most {OBJECT_BYTES_MAX} are allowed: split its event rules"
+                "object too large ({bytes} bytes, limit {OBJECT_BYTES_MAX}); split up its event rules"
             )));
         }
         let named = match &it {
             Desired::Schedule(it) => it.teams.as_deref(),
             Desired::Policy(it) => it.teams.as_deref(),
+            Desired::TeamParent { team, .. } => Some(std::slice::from_ref(team)),
             Desired::User(_)
+            | Desired::Dependencies { .. }
             | Desired::Team(_)
             | Desired::Service(_)
             | Desired::Heartbeat(_)
             | Desired::Rules(_)
             | Desired::Window(_)
+            | Desired::Shifts { .. }
             | Desired::Object(_)
             | Desired::Gone(_)
             | Desired::Renamed(..) => None,

@@ -15,7 +15,7 @@ use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_domain::user::{CONSOLE_ADDRESS, Role};
 use pd_pipeline::keyring::{self, Keyring};
-use pd_wire::configuration::Configuration;
+use pd_wire::configuration::{Configuration, Orchestration};
 use serde_json::Value;
 
 use crate::as_code::{self, ConfigContext};
@@ -44,8 +44,14 @@ impl Sandbox {
         let state = decide(&State::default(), &[Input::Command(Box::new(command))], now).state;
         let priorities =
             (0..).zip(PRIORITIES).map(|(n, (name, ..))| (name.to_owned(), ID_KEY.priority(n))).collect();
-        let cx =
-            ConfigContext { state: &state, keyring: &keyring, ids: &SystemIds, priorities: &priorities, now };
+        let cx = ConfigContext {
+            state: &state,
+            keyring: &keyring,
+            ids: &SystemIds,
+            priorities: &priorities,
+            address_rules: &pd_channels::AddressRules::default(),
+            now,
+        };
         let read = as_code::read(cx, configuration)
             .map_err(|errors| errors.into_iter().next().unwrap_or_default())?;
         let tried = dry_run_configuration(&state, Agent::Account, &read.desired, now);
@@ -78,6 +84,15 @@ impl Sandbox {
         let event = Event { directions: directions.map(Arc::new), ..parse_event(&event, at).ok()? };
         dry_run_event(&self.state, &event, at).state.incidents.values().next().cloned()
     }
+}
+
+/// Whether `pd apply` would accept this orchestration.
+pub fn accepts_orchestration(given: &Orchestration) -> bool {
+    let priority = |name: &str| {
+        (0..).zip(PRIORITIES).find(|(_, known)| known.0 == name).map(|(n, _)| ID_KEY.priority(n))
+    };
+    as_code::orchestration::parse(&given.sets, given.catch_all.as_ref(), &priority)
+        .is_ok_and(|parsed| parsed.is_valid())
 }
 
 fn bootstrap(keyring: &Keyring) -> Result<Bootstrap, keyring::Error> {

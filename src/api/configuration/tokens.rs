@@ -1,39 +1,33 @@
 //! `/tokens`: an addition of `pd`.
 
-use axum::extract::Path;
 use pd_base::ids::Ids;
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::{self, Administer, Observe};
 use pd_domain::command::{NewToken, Operation};
 use pd_domain::id::TokenId;
 use pd_domain::token::{Scope, Token};
 use pd_domain::user::Role;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::token as wire;
 use pd_wire::rest::token::TokenCreate;
 
-use crate::on_call::users::role_of;
 use crate::rest::auth::sha256_hex;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of};
 use crate::rest::listing::{Filter, Order};
-use crate::rest::reply;
 use crate::rest::resource::{Resource, get, list};
-use crate::routes::{Routes, SelfService};
+use crate::routes::Routes;
+use crate::view::role_of;
 use crate::view::{View, role};
 
 pub(crate) fn routes() -> Routes {
-    let own = SelfService::CheckedByHandler("that act as oneself");
     Routes::default()
-        .get("/tokens", Observe, list::<Token>)
-        .post("/tokens", Administer, create)
-        .or_self(own)
-        .get("/tokens/{id}", Observe, get::<Token>)
-        .delete("/tokens/{id}", Administer, delete)
-        .or_self(own)
+        .add(endpoints::LIST_TOKENS, list::<Token>)
+        .add(endpoints::CREATE_TOKEN, create)
+        .add(endpoints::GET_TOKEN, get::<Token>)
+        .add(endpoints::DELETE_TOKEN, delete)
 }
 
 impl Resource for Token {
@@ -61,13 +55,14 @@ impl Resource for Token {
             created_at: self.created_at.to_iso(),
             expires_at: self.expires_at.map(|at| at.to_iso()),
             last_used_at: view.token_uses.latest(view.state, self.id).map(Timestamp::to_iso),
+            created_by: self.origin.and_then(|origin| origin.user).map(|user| view.reference(user)),
             token: None,
         })
     }
 }
 
 /// Only this answer shows the token.
-async fn create(mut cx: RequestContext, Body(One(new)): Body<One<TokenCreate>>) -> Reply {
+async fn create(mut cx: RequestContext, One(new): One<TokenCreate>) -> Reply<One<wire::Token>> {
     let token = random_token(&*cx.deps().ids);
     let asked_user = new.user.map(|user| id_of("token.user", &user)).transpose()?;
     // Users who may create tokens only for themselves need not name themselves.
@@ -91,38 +86,36 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<TokenCreate>>) 
     let kept = cx.object::<Token>(id.as_str())?;
     // A request repeated with its idempotency key gets the existing token, whose text is not stored.
     let shown = (*kept.sha256 == *sha256_hex(&token)).then_some(token);
-    reply::created(wire::Token { token: shown, ..kept.show(&cx.view()?)? })
+    Ok(One(wire::Token { token: shown, ..kept.show(&cx.view()?)? }))
 }
 
-async fn delete(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn delete(mut cx: RequestContext, id: String) -> Reply<()> {
     let key: TokenId = id_in_path("token", &id)?;
     cx.require_permission_for(cx.state.tokens.get(&key).and_then(|token| token.user))?;
     cx.submit(Token::DELETE(key), Some(&id)).await?;
-    reply::no_content()
+    Ok(())
 }
 
-/// The role and the expiry of a new token. One that users create for themselves has no more access and works no longer
-/// than the token that creates it. Otherwise revoking a lost token would not be enough.
+/// The role and the expiry of a new token. The rules cap both at those of the token that creates it; a request that
+/// explicitly asks for more gets an error instead.
 fn limit_to_creator(
     cx: &RequestContext,
     role: Option<Role>,
     end: Option<Timestamp>,
 ) -> Result<(Option<Role>, Option<Timestamp>), Error> {
-    if cx.may_act_for_others() {
-        return Ok((role, end));
-    }
     let (own_role, own_end) = (cx.token.role, cx.token.expires_at);
     if let (Some(role), Some(own)) = (role, own_role)
-        && Access::of_role(role) > Access::of_role(own)
+        && role.access() > own.access()
     {
-        let error = "token.role: it exceeds the access of the token that creates it: leave it out";
+        let error = "token.role: exceeds the permissions of the current token; omit it";
         return Err(Error::invalid(error));
     }
     if let (Some(end), Some(own)) = (end, own_end)
         && end > own
     {
         let error = format!(
-            "token.expires_at: the token that creates it expires at {own}: give an earlier time, or ask an owner or admin"
+            "token.expires_at: the current token expires at {own}; choose an earlier time, or use a token \
+             that does not expire"
         );
         return Err(Error::invalid(error));
     }
@@ -131,7 +124,7 @@ fn limit_to_creator(
 
 fn expiry(cx: &RequestContext, text: &str) -> Result<Timestamp, Error> {
     let at = Timestamp::parse(text).ok_or_else(|| {
-        Error::invalid(format!("token.expires_at: `{text}` is not a time; expected ISO 8601"))
+        Error::invalid(format!("token.expires_at: `{text}` is not a valid timestamp; expected ISO 8601"))
     })?;
     if at <= cx.deps().clock.now() {
         return Err(Error::invalid(format!("token.expires_at: {at} is in the past")));

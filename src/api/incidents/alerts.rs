@@ -1,20 +1,20 @@
 //! `/incidents/{id}/alerts`
 
-use axum::extract::Path;
 use pd_domain::command::Operation;
 use pd_domain::id::LongId;
 use pd_domain::incident::{Alert, Incident};
+use pd_wire::endpoint::Ids;
+use pd_wire::rest::alert as wire;
 use pd_wire::rest::alert::{Alert as WireAlert, AlertStatus, AlertUpdate};
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::envelope::{Many, One};
 
 use super::{LoadedIncident, PAGE_OF_CHANGED, check_count};
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::view::alert_status;
 
-pub(super) async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
+pub(super) async fn list(cx: RequestContext, id: String) -> Reply<Paged<wire::Alert>> {
     let found = cx.find(&id).await?;
     let statuses = statuses(&cx)?;
     let key = cx.query.get("alert_key");
@@ -26,10 +26,10 @@ pub(super) async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
         .collect();
     sort(&cx, &mut wanted)?;
     let (wanted, page) = cx.query.page()?.take_page(wanted);
-    reply::paged(show(&cx, &found, &wanted).await?, page)
+    Ok(Paged::new(show(&cx, &found, &wanted).await?, page))
 }
 
-pub(super) async fn get(cx: RequestContext, Path((id, alert_id)): Path<(String, String)>) -> Reply {
+pub(super) async fn get(cx: RequestContext, (id, alert_id): Ids) -> Reply<One<wire::Alert>> {
     let found = cx.find(&id).await?;
     let index = index(&cx, found.incident(), &alert_id)?;
     one(&cx, &found, index).await
@@ -37,9 +37,9 @@ pub(super) async fn get(cx: RequestContext, Path((id, alert_id)): Path<(String, 
 
 pub(super) async fn put_one(
     mut cx: RequestContext,
-    Path((id, alert_id)): Path<(String, String)>,
-    Body(One(update)): Body<One<AlertUpdate>>,
-) -> Reply {
+    (id, alert_id): Ids,
+    One(update): One<AlertUpdate>,
+) -> Reply<One<wire::Alert>> {
     let incident = cx.find_changeable(&id).await?;
     let index = index(&cx, &incident, &alert_id)?;
     let resolve = resolves(&cx, &incident, index, &update, "alert")?;
@@ -50,9 +50,9 @@ pub(super) async fn put_one(
 
 pub(super) async fn put_many(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(Many(updates)): Body<Many<AlertUpdate>>,
-) -> Reply {
+    id: String,
+    Many(updates): Many<AlertUpdate>,
+) -> Reply<Paged<wire::Alert>> {
     check_count("alerts", &updates)?;
     let incident = cx.find_changeable(&id).await?;
     let (mut all, mut resolved) = (Vec::new(), Vec::new());
@@ -69,7 +69,7 @@ pub(super) async fn put_many(
     let found = cx.find(&id).await?;
     let alerts = &found.incident().alerts;
     let wanted: Vec<_> = all.iter().filter_map(|i| Some((*i, alerts.get(*i as usize)?))).collect();
-    reply::paged(show(&cx, &found, &wanted).await?, PAGE_OF_CHANGED)
+    Ok(Paged::new(show(&cx, &found, &wanted).await?, PAGE_OF_CHANGED))
 }
 
 async fn resolve_alerts(cx: &mut RequestContext, incident: &Incident, alerts: Vec<u32>) -> Result<(), Error> {
@@ -110,7 +110,7 @@ fn index(cx: &RequestContext, incident: &Incident, alert_id: &str) -> Result<u32
             match incident.alerts.get(index as usize).map(|alert| alert.moved) {
                 Some(None) => Ok(index),
                 Some(Some(place)) => Err(Error::not_found(format!(
-                    "a merge moved the alert {alert_id} to incident #{}",
+                    "alert {alert_id} was moved to incident #{} by a merge",
                     place.number
                 ))),
                 None => Err(Error::unknown_id("alert", alert_id)),
@@ -153,10 +153,10 @@ fn sort(cx: &RequestContext, alerts: &mut [(u32, &Alert)]) -> Result<(), Error> 
     Ok(())
 }
 
-async fn one(cx: &RequestContext, found: &LoadedIncident, index: u32) -> Reply {
+async fn one(cx: &RequestContext, found: &LoadedIncident, index: u32) -> Reply<One<wire::Alert>> {
     let alert = found.incident().alerts.get(index as usize).map(|alert| (index, alert));
     let shown = show(cx, found, alert.as_slice()).await?.pop();
-    reply::one(shown.ok_or_else(|| Error::not_found("the alert is gone"))?)
+    Ok(One(shown.ok_or_else(|| Error::not_found("alert no longer exists"))?))
 }
 
 async fn show(

@@ -1,40 +1,44 @@
 //! `PUT /incidents` and `PUT /incidents/{id}`: acknowledge, resolve, reassign, escalate, rename.
 
-use axum::extract::Path;
+use pd_domain::answer::next_level;
 use pd_domain::command::{IncidentChange, Operation, StatusChange};
+use pd_domain::conference_bridge::ConferenceBridge;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::incident as wire;
 use pd_wire::rest::incident::{IncidentStatus, IncidentUpdate, NewAssignment};
 
 use super::create::priority_of;
 use super::{PAGE_OF_CHANGED, check_incidents};
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_of, ids_of, urgency_of};
-use crate::rest::reply;
 
 pub(super) async fn one(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(update)): Body<One<IncidentUpdate>>,
-) -> Reply {
-    let incident = cx.find_changeable(&id).await?;
+    id: String,
+    One(update): One<IncidentUpdate>,
+) -> Reply<One<wire::Incident>> {
+    let incident = cx.find_answerable(&id).await?;
     let change = change(&cx, &incident, update)?;
     cx.submit(Operation::UpdateIncidents(vec![change]), Some(&incident.number.to_string())).await?;
     let found = cx.find(&id).await?;
-    reply::one(cx.show(&found)?)
+    Ok(One(cx.show(&found)?))
 }
 
 /// All of them, or none.
-pub(super) async fn many(mut cx: RequestContext, Body(Many(updates)): Body<Many<IncidentUpdate>>) -> Reply {
+pub(super) async fn many(
+    mut cx: RequestContext,
+    Many(updates): Many<IncidentUpdate>,
+) -> Reply<Paged<wire::Incident>> {
     check_incidents(&updates)?;
     let mut changes = Vec::with_capacity(updates.len());
     for (index, update) in updates.into_iter().enumerate() {
         let missing = || Error::invalid(format!("incidents[{index}]: missing field `id`"));
         let id = update.id.clone().ok_or_else(missing)?;
-        let incident = cx.find_changeable(&id).await?;
+        let incident = cx.find_answerable(&id).await?;
         changes.push(change(&cx, &incident, update)?);
     }
     let numbers: Vec<IncidentNumber> = changes.iter().map(|change| change.number).collect();
@@ -43,14 +47,14 @@ pub(super) async fn many(mut cx: RequestContext, Body(Many(updates)): Body<Many<
 }
 
 /// The incidents in their current state.
-pub(super) async fn show(cx: &RequestContext, numbers: Vec<IncidentNumber>) -> Reply {
+pub(super) async fn show(cx: &RequestContext, numbers: Vec<IncidentNumber>) -> Reply<Paged<wire::Incident>> {
     let mut incidents = Vec::with_capacity(numbers.len());
     for number in numbers {
         if let Some(found) = cx.find_number(number).await? {
             incidents.push(cx.show(&found)?);
         }
     }
-    reply::paged(incidents, PAGE_OF_CHANGED)
+    Ok(Paged::new(incidents, PAGE_OF_CHANGED))
 }
 
 /// The fields that change. Some clients send back the whole object that they were given. Unchanged fields are ignored,
@@ -67,20 +71,29 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
         assignments,
         escalation_level,
         escalation_policy,
+        service,
+        conference_bridge,
+        lead,
         if_open,
     } = update;
+    if service.is_some_and(|service| service.id != incident.service.to_string()) {
+        return Err(Error::invalid(
+            "incident.service: an incident cannot be moved to another service; reassign it to that service's escalation policy instead",
+        ));
+    }
     let priority = match priority {
         None => None,
         Some(None) => Some(None),
         Some(Some(priority)) => Some(Some(priority_of(cx, &priority)?)),
     };
     let policy = escalation_policy.map(|it| id_of("incident.escalation_policy", &it)).transpose()?;
+    let lead = lead.map(|lead| lead.map(|user| id_of("incident.lead", &user)).transpose()).transpose()?;
     // Whoever takes an incident has seen it. With further assignees it stays triggered, so that these are paged.
     let own = cx.actor()?.user.map(|user| user.to_string());
     let is_taken = matches!(assignments.as_deref(), Some([one]) if Some(&one.assignee.id) == own.as_ref())
         && escalation_level.is_none()
         && policy.is_none();
-    Ok(IncidentChange {
+    let change = IncidentChange {
         number: incident.number,
         status: status.map(status_change).or(is_taken.then_some(StatusChange::Acknowledged)),
         title: title.filter(|title| **title != *incident.title).map(Into::into),
@@ -89,9 +102,37 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
         assignees: assignees(incident, assignments)?,
         escalation_level,
         policy: policy.filter(|policy| *policy != incident.policy),
+        lead: lead.filter(|lead| *lead != incident.lead),
+        conference_bridge: conference_bridge
+            .map(|given| {
+                given.and_then(|bridge| {
+                    ConferenceBridge::new(
+                        bridge.conference_number.as_deref(),
+                        bridge.conference_url.as_deref(),
+                    )
+                })
+            })
+            .filter(|bridge| *bridge != incident.conference_bridge),
         if_open,
         resolution: resolution.filter(|text| !text.trim().is_empty()).map(Into::into),
-    })
+    };
+    if !is_response(cx, incident, &change) {
+        cx.require_permission_for(None)?;
+    }
+    Ok(change)
+}
+
+/// Whether the change is one that the links in a page also offer.
+fn is_response(cx: &RequestContext, incident: &Incident, change: &IncidentChange) -> bool {
+    let next_level = cx.token.user.and_then(|user| next_level(&cx.state, user, incident));
+    let response = IncidentChange {
+        status: change.status.filter(|status| *status != StatusChange::Triggered),
+        escalation_level: change.escalation_level.and(next_level),
+        resolution: change.resolution.clone(),
+        if_open: change.if_open,
+        ..IncidentChange::of(incident.number)
+    };
+    *change == response
 }
 
 fn status_change(status: IncidentStatus) -> StatusChange {

@@ -1,26 +1,29 @@
 //! `POST /incidents`: opens an incident by hand.
 
+use std::sync::Arc;
+
 use pd_domain::command::{CommandOutput, NewIncident, Operation};
+use pd_domain::conference_bridge::ConferenceBridge;
 use pd_domain::event::DedupKey;
 use pd_domain::id::PriorityId;
 use pd_wire::rest::envelope::One;
+use pd_wire::rest::incident as wire;
+use pd_wire::rest::incident::Incident;
 use pd_wire::rest::incident::IncidentCreate;
 use pd_wire::rest::reference::ReferenceInput;
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_of, ids_of, urgency_of};
-use crate::rest::reply;
 
-pub(super) async fn create(mut cx: RequestContext, Body(One(new)): Body<One<IncidentCreate>>) -> Reply {
+pub(super) async fn create(mut cx: RequestContext, One(new): One<IncidentCreate>) -> Reply<One<Incident>> {
     let ask = Operation::CreateIncident(Box::new(new_incident(&cx, new)?));
     match cx.submit(ask, None).await? {
         CommandOutput::Incident(number) => {
             // A request that is repeated much later finds its incident in the archive.
             let found = cx.find_number(number).await?;
             let found = found.ok_or_else(|| Error::unknown_id("incident", &number.to_string()))?;
-            reply::created(cx.show(&found)?)
+            Ok(One(cx.show(&found)?))
         }
         done => Err(Error::internal(format!("opening an incident returned {done:?}"))),
     }
@@ -37,6 +40,7 @@ fn new_incident(cx: &RequestContext, new: IncidentCreate) -> Result<NewIncident,
         incident_key,
         assignments,
         escalation_policy,
+        conference_bridge,
     } = new;
     let assignees = assignments.unwrap_or_default();
     Ok(NewIncident {
@@ -48,15 +52,22 @@ fn new_incident(cx: &RequestContext, new: IncidentCreate) -> Result<NewIncident,
         incident_key: incident_key.filter(|key| !key.is_empty()).map(DedupKey::new),
         assignees: ids_of("incident.assignments", assignees.iter().map(|it| &it.assignee))?,
         policy: escalation_policy.map(|it| id_of("incident.escalation_policy", &it)).transpose()?,
+        // During a rolling upgrade the bridge cannot be stored yet, which is no reason to lose the page.
+        conference_bridge: bridge_of(conference_bridge).filter(|_| cx.state.has_format_7()),
     })
+}
+
+fn bridge_of(given: Option<wire::ConferenceBridge>) -> Option<Arc<ConferenceBridge>> {
+    let given = given?;
+    ConferenceBridge::new(given.conference_number.as_deref(), given.conference_url.as_deref())
 }
 
 pub(super) fn priority_of(cx: &RequestContext, priority: &ReferenceInput) -> Result<PriorityId, Error> {
     let id: PriorityId = id_of("incident.priority", priority)?;
     match cx.view()?.priority(id) {
         Some(_) => Ok(id),
-        None => Err(Error::invalid(format!(
-            "incident.priority.id: no priority with the id {id}; see GET /priorities"
-        ))),
+        None => {
+            Err(Error::invalid(format!("incident.priority.id: priority {id} not found; see GET /priorities")))
+        }
     }
 }

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::extract::Path;
-use pd_domain::access::Access::Observe;
 use pd_domain::analysis::explanation::explain as people;
+use pd_wire::endpoints;
 use pd_wire::rest::analysis as wire;
+use pd_wire::rest::envelope::One;
 
 use super::explanation_text;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Reply;
-use crate::rest::reply;
 use crate::routes::Routes;
 
 /// Limits of the answer: users, and reasons for each.
@@ -18,10 +17,10 @@ const PEOPLE_MAX: usize = 1_000;
 const REASONS_MAX: usize = 200;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/incidents/{id}/explanation", Observe, explain).computes()
+    Routes::default().add(endpoints::EXPLAIN_INCIDENT, explain)
 }
 
-async fn explain(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn explain(cx: RequestContext, id: String) -> Reply<One<wire::Explanation>> {
     let found = cx.find(&id).await?;
     let incident = found.incident();
     let view = cx.view_of(found.closed())?;
@@ -36,15 +35,15 @@ async fn explain(cx: RequestContext, Path(id): Path<String>) -> Reply {
             .iter()
             .take(REASONS_MAX)
             .map(|reason| {
-                let (kind, summary) = explanation_text::reason_text(&view, incident, &reason.reason);
+                let (kind, summary) = explanation_text::reason_text(&view, incident, person.user, reason);
                 wire::Reason { at: reason.at.map(|at| at.to_iso()), kind: kind.to_owned(), summary }
             })
             .collect(),
     };
-    reply::one(wire::Explanation {
+    Ok(One(wire::Explanation {
         incident: view.incident_reference(incident),
         summary: explanation_text::status_text(&view, incident),
         people: people.iter().take(PEOPLE_MAX).map(person).collect(),
         more: people.len().saturating_sub(PEOPLE_MAX),
-    })
+    }))
 }

@@ -2,66 +2,84 @@
 
 use std::time::Duration;
 
-use pd_domain::analysis::explanation::{EscalationStop, MatchedRule, MessageDelay, PageReason};
-use pd_domain::incident::{Incident, NotifyOutcome, Status};
+use pd_domain::analysis::explanation::{EscalationStop, MatchedRule, MessageDelay, PageReason, TimedReason};
+use pd_domain::incident::{Hold, Incident, LogEntryKind, NotifyOutcome, ResolveReason, Status};
 use pd_domain::responder::Reply;
 use pd_domain::schedule::LevelOnCall;
 use pd_domain::user::Channel;
 
-use super::timeline_text;
-use crate::services::rule_text::duration_text;
 use crate::view::View;
+use crate::view::rule_text::{duration_text, hold_text};
+use crate::view::timeline_text;
+use pd_domain::id::UserId;
+use pd_domain::policy::Target;
 
 /// The kind of a reason, and a sentence.
 pub(crate) fn reason_text(
     view: &View<'_>,
     incident: &Incident,
-    because: &PageReason,
+    user: UserId,
+    because: &TimedReason,
 ) -> (&'static str, String) {
     let agent = |by| timeline_text::agent_name(view, incident, by);
-    match because {
+    match &because.reason {
         PageReason::Level { level, round, reason, found } => {
             let again = timeline_text::round_text(*round);
-            let why = timeline_text::escalation_reason(*reason, *level, "somebody");
+            let entry = incident.timeline.iter().find(|entry| {
+                Some(entry.at) == because.at
+                    && matches!(&entry.what, LogEntryKind::Escalated { level: paged, .. } if paged == level)
+            });
+            let why = match entry {
+                Some(entry) => {
+                    timeline_text::escalation_cause(incident, entry, *reason, *level, &agent(entry.agent))
+                }
+                None => timeline_text::escalation_reason(*reason, *level, "someone"),
+            };
             let on_call = LevelOnCall { found: found.clone(), ..LevelOnCall::default() };
             let by = timeline_text::on_call_text(view, &on_call);
-            let by = if found.is_empty() { "; the level names the user".to_owned() } else { by };
-            ("paged", format!("paged by level {level}{again}, because {why}{by}"))
+            let by = if found.is_empty() { target_text(view, incident, user) } else { by };
+            ("paged", format!("paged at level {level}{again} because {why}{by}"))
         }
-        PageReason::Assigned(by) => ("paged", format!("it was assigned by {}", agent(*by))),
+        PageReason::Assigned(by) => ("paged", format!("assigned by {}", agent(*by))),
         PageReason::LastResort => {
-            ("paged", "paged as the last resort, because nobody else could be reached".to_owned())
+            ("paged", "paged as the last resort because nobody else could be reached".to_owned())
         }
         PageReason::ResponderRequested(by) => ("paged", format!("asked to help by {}", agent(*by))),
-        PageReason::Reminded => ("paged", "reminded that this is acknowledged and still open".to_owned()),
+        PageReason::Reminded => {
+            ("paged", "reminded that the incident is acknowledged but still open".to_owned())
+        }
+        PageReason::OutagePage { channel, outcome } => {
+            let result = message(*channel, MatchedRule::Rule(Duration::ZERO), None, outcome);
+            ("paged", format!("paged during a database outage: {result}"))
+        }
         PageReason::Message { channel, rule, waited, outcome, .. } => {
             ("message", message(*channel, *rule, *waited, outcome))
         }
         PageReason::Cancelled { count, reason } => {
-            let messages = timeline_text::counted(*count, "message");
+            let messages = timeline_text::counted(*count, "notification");
             ("cancelled", format!("{messages} not sent: {}", timeline_text::cancel_reason(*reason)))
         }
         PageReason::Planned { channel, rule, due, delay, .. } => {
-            let (channel, rule) = (
-                channel.log_name(),
-                if delay.is_some() { untimed_suffix(*rule) } else { rule_suffix(*rule) },
-            );
+            let notification = notification_name(*channel);
+            let rule = rule_suffix(*rule);
             let why = delay.map_or("", delay_suffix);
-            ("planned", format!("a message by {channel} is due {due}{rule}{why}"))
+            ("planned", format!("{notification} is due at {}{rule}{why}", view.time(*due)))
         }
-        PageReason::Acknowledged => ("acted", "acknowledged it".to_owned()),
-        PageReason::Resolved => ("acted", "resolved it".to_owned()),
-        PageReason::Snoozed { until } => ("acted", format!("snoozed it until {until}")),
-        PageReason::Replied(Reply::Joined) => ("acted", "helps".to_owned()),
+        PageReason::Acknowledged => ("acted", "acknowledged the incident".to_owned()),
+        PageReason::Resolved => ("acted", "resolved the incident".to_owned()),
+        PageReason::Snoozed { until } => {
+            ("acted", format!("snoozed the incident until {}", view.time(*until)))
+        }
+        PageReason::Replied(Reply::Joined) => ("acted", "joined as a responder".to_owned()),
         PageReason::Replied(Reply::Declined) => ("acted", "declined to help".to_owned()),
-        PageReason::Replied(_) => ("acted", "need not help any more".to_owned()),
+        PageReason::Replied(_) => ("acted", "the responder request was canceled".to_owned()),
         PageReason::NoContactMethod => {
-            ("unreachable", "has no contact method, so a page reaches nobody".to_owned())
+            ("unreachable", "has no contact methods and cannot be paged".to_owned())
         }
         PageReason::NoRule(urgency) => (
             "no_rule",
             format!(
-                "has no notification rule for {} urgency; the first contact method is used at once",
+                "has no notification rule for {} urgency, so the first contact method is notified immediately",
                 urgency.as_str()
             ),
         ),
@@ -69,112 +87,150 @@ pub(crate) fn reason_text(
             let schedule = view.name(*schedule);
             let who = instead.map_or("nobody".into(), |user| view.name(user));
             let text = if *absent {
-                format!("absent when level {level} was paged; {who} stood in by schedule {schedule}")
+                format!("on time off when level {level} was paged; {who} was covering ({schedule})")
             } else {
-                format!("not on call when level {level} was paged; by schedule {schedule} {who} was")
+                format!("not paged at level {level}: {who} was on call ({schedule})")
             };
             ("passed_over", text)
         }
-        PageReason::Away { level } => {
-            ("passed_over", format!("away when level {level} was paged, while somebody else was there"))
-        }
+        PageReason::Away { level } => (
+            "passed_over",
+            format!("on time off when level {level} was paged, and someone else was available"),
+        ),
         PageReason::NotTheirTurn { level } => {
-            ("passed_over", format!("it was somebody else's turn when level {level} was paged"))
+            ("passed_over", format!("level {level} paged someone else (round-robin)"))
         }
         PageReason::NotYet { level, schedule, stopped } => {
-            let by = schedule.map(|id| format!(", schedule {}", view.name(id))).unwrap_or_default();
-            let why = stop_reason(view, incident, stopped);
-            ("passed_over", format!("level {level}{by} was not paged: {why}"))
+            let by = schedule.map(|id| format!(" ({})", view.name(id))).unwrap_or_default();
+            ("passed_over", format!("level {level}{by} {}", not_paged(view, incident, stopped)))
         }
     }
 }
 
-fn stop_reason(view: &View<'_>, incident: &Incident, stopped: &EscalationStop) -> String {
+/// Completes "level 2 …".
+fn not_paged(view: &View<'_>, incident: &Incident, stopped: &EscalationStop) -> String {
     let agent = |by| timeline_text::agent_name(view, incident, by);
-    match stopped {
-        EscalationStop::Waits(at) => format!("it comes {at} at the earliest, if nobody acknowledges"),
-        EscalationStop::Held(hold) => crate::services::rule_text::hold_text(view, hold),
-        EscalationStop::Acknowledged { by, at } => format!("{} had acknowledged {at}", agent(*by)),
-        EscalationStop::Snoozed { by, until } => format!("{} had snoozed it until {until}", agent(*by)),
-        EscalationStop::Resolved { at } => format!("it was resolved {at}"),
-        EscalationStop::ByHand { by, at } => format!("{} had assigned it to somebody {at}", agent(*by)),
-        EscalationStop::Ended => "escalation had ended, or the policy was changed since".to_owned(),
-    }
+    let why = match stopped {
+        EscalationStop::Waits(at) => {
+            return format!("will be paged at {} unless someone acknowledges", view.time(*at));
+        }
+        EscalationStop::Held(hold) => hold_clause(view, hold),
+        EscalationStop::Acknowledged { by, at } => {
+            format!("{} acknowledged at {}", agent(*by), view.time(*at))
+        }
+        EscalationStop::Snoozed { by, until } => {
+            format!("{} snoozed the incident until {}", agent(*by), view.time(*until))
+        }
+        EscalationStop::Resolved { at } => format!("the incident was resolved at {}", view.time(*at)),
+        EscalationStop::ByHand { by, at } => {
+            format!("{} reassigned the incident at {}", agent(*by), view.time(*at))
+        }
+        EscalationStop::Ended => "escalation had ended, or the policy has changed since then".to_owned(),
+    };
+    format!("was not paged: {why}")
+}
+
+/// The timeline's sentence about a hold, as part of a longer sentence.
+fn hold_clause(view: &View<'_>, hold: &Hold) -> String {
+    hold_text(view, hold).replacen("Nobody", "nobody", 1)
 }
 
 fn message(channel: Channel, rule: MatchedRule, waited: Option<Duration>, outcome: &NotifyOutcome) -> String {
     // The timeline has only the time of the outcome, not which of these it was.
-    let cause = if channel.spec().bundles { "in a bundle or for the provider" } else { "for the receiver" };
-    let rule = match waited {
-        Some(waited) => {
-            format!("{}, after it had waited {} {cause}", untimed_suffix(rule), duration_text(waited))
-        }
-        None => rule_suffix(rule),
-    };
-    let channel = channel.log_name();
+    let cause = if channel.spec().bundles { "bundling or the provider" } else { "the receiver" };
+    let delay = waited.map(|waited| format!(", delayed {} by {cause}", duration_text(waited)));
+    let details = rule_suffix(rule) + &delay.unwrap_or_default();
+    let notification = notification_name(channel);
     match outcome {
-        NotifyOutcome::Sent { .. } => format!("told by {channel}{rule}"),
+        NotifyOutcome::Sent { .. } if channel == Channel::Phone => format!("{notification} placed{details}"),
+        NotifyOutcome::Sent { .. } => format!("{notification} sent{details}"),
         NotifyOutcome::Failed { reason } => {
-            format!("could not be told by {channel}{rule}{}", timeline_text::after_colon(reason))
+            format!("{notification} failed{details}{}", timeline_text::after_colon(reason))
         }
         NotifyOutcome::Unknown { reason } => {
-            let because = timeline_text::after_colon(reason);
-            format!("may have been told by {channel}{rule}; that is unknown{because}")
+            format!("{notification} unconfirmed{details}{}", timeline_text::after_colon(reason))
         }
         NotifyOutcome::Undelivered { reason, .. } => {
-            format!("the message by {channel} did not arrive{}", timeline_text::after_colon(reason))
+            format!("{notification} not delivered{}", timeline_text::after_colon(reason))
         }
+    }
+}
+
+/// `SMS`, `voice call`, `Slack notification`.
+fn notification_name(channel: Channel) -> String {
+    let name = timeline_text::channel_name(channel);
+    match channel {
+        Channel::Sms | Channel::Email => name.to_owned(),
+        Channel::Phone => "voice call".to_owned(),
+        _ => format!("{name} notification"),
     }
 }
 
 fn delay_suffix(delay: MessageDelay) -> &'static str {
     match delay {
-        MessageDelay::Bundled => "; it waits a moment, so that one message has all that is new",
+        MessageDelay::Bundled => "; delayed briefly so it can be bundled with other notifications",
         MessageDelay::Limited => {
-            "; it waits for the next message to this contact method, which has got as many as it may within an hour"
+            "; this contact method reached its hourly limit, so it will be sent with the next bundle"
         }
-        MessageDelay::Retried => "; the provider did not accept it before",
+        MessageDelay::Retried => "; retrying after a failed attempt",
     }
 }
 
-/// For a message that waits, which did not come at once.
-fn untimed_suffix(rule: MatchedRule) -> String {
-    if rule == MatchedRule::Rule(Duration::ZERO) {
-        ", as a notification rule says".to_owned()
-    } else {
-        rule_suffix(rule)
+/// How the policy names a user who is not on call through a schedule. Empty if it no longer does.
+fn target_text(view: &View<'_>, incident: &Incident, user: UserId) -> String {
+    let rules = view.state.policies.get(&incident.policy).into_iter().flat_map(|policy| &policy.rules);
+    let targets = Vec::from_iter(rules.flat_map(|rule| &rule.targets));
+    if targets.contains(&&Target::User(user)) {
+        return "; listed directly in the escalation policy".to_owned();
     }
+    let team = view.state.teams.referrers(user).find(|team| targets.contains(&&Target::Team(team.id)));
+    team.map(|team| format!("; member of team {}", team.name)).unwrap_or_default()
 }
 
+/// Empty for the usual case, a rule without a delay.
 fn rule_suffix(rule: MatchedRule) -> String {
     match rule {
-        MatchedRule::Rule(Duration::ZERO) => ", as a notification rule says, at once".to_owned(),
-        MatchedRule::Rule(delay) => format!(", as a notification rule says, after {}m", delay.as_secs() / 60),
-        MatchedRule::NoRule => ", without a notification rule for this urgency".to_owned(),
-        MatchedRule::Unknown => ", by none of the current notification rules".to_owned(),
+        MatchedRule::Rule(Duration::ZERO) => String::new(),
+        MatchedRule::Rule(delay) => format!(" (notification rule: after {}m)", delay.as_secs() / 60),
+        MatchedRule::NoRule => " (no notification rule for this urgency)".to_owned(),
+        MatchedRule::Unknown => " (matches no current notification rule)".to_owned(),
     }
 }
 
 /// An incident's status, and what happens next.
 pub(crate) fn status_text(view: &View<'_>, incident: &Incident) -> String {
     let head = format!("#{} {}: {}", incident.number, incident.title, incident.status.as_str());
+    let urgency = incident.urgency.as_str();
     let tail = match (&incident.status, &incident.hold) {
-        (Status::Resolved { at, .. }, _) => format!("since {at}"),
-        (_, Some(hold)) => crate::services::rule_text::hold_text(view, hold),
+        (Status::Resolved { at, reason: ResolveReason::Merged { into } }, _) => {
+            return format!(
+                "#{} {}: merged into #{into} {}",
+                incident.number,
+                incident.title,
+                view.time(*at)
+            );
+        }
+        (Status::Resolved { at, .. }, _) => {
+            return format!("{head} {}, {urgency} urgency", view.time(*at));
+        }
+        (_, Some(hold)) => hold_clause(view, hold),
         (Status::Acknowledged, None) => {
             let by =
                 incident.acknowledgements.iter().map(|it| timeline_text::agent_name(view, incident, it.by));
-            let until = incident.unacknowledge_at.map(|at| format!(", until {at}")).unwrap_or_default();
+            let until =
+                incident.unacknowledge_at.map(|at| format!(", until {}", view.time(at))).unwrap_or_default();
             let snoozed = if incident.snoozed { ", snoozed" } else { "" };
             format!("by {}{snoozed}{until}", by.collect::<Vec<_>>().join(", "))
         }
         (Status::Triggered, None) => match (incident.escalation.next_at, incident.escalation.exhausted) {
-            (Some(at), _) => format!("in level {}, the next comes {at}", incident.escalation.level),
-            (None, true) => "all levels have been paged, and nobody else is left".to_owned(),
-            (None, false) => "it was assigned by hand, and the policy waits".to_owned(),
+            (Some(at), _) => {
+                format!("at level {}, next escalation due {}", incident.escalation.level, view.time(at))
+            }
+            (None, true) => "all levels have been paged and there is nobody left to escalate to".to_owned(),
+            (None, false) => "assigned manually, so escalation is paused".to_owned(),
         },
     };
-    format!("{head}, {} urgency; {tail}", incident.urgency.as_str())
+    format!("{head}, {urgency} urgency; {tail}")
 }
 
 #[cfg(test)]
@@ -184,13 +240,10 @@ mod tests {
     #[test]
     fn a_message_that_waited_did_not_come_at_once() {
         let (rule, sent) = (MatchedRule::Rule(Duration::ZERO), NotifyOutcome::Sent { receipt: "r".into() });
-        assert_eq!(
-            message(Channel::Sms, rule, None, &sent),
-            "told by sms, as a notification rule says, at once"
-        );
+        assert_eq!(message(Channel::Sms, rule, None, &sent), "SMS sent");
         assert_eq!(
             message(Channel::Sms, rule, Some(Duration::from_secs(27)), &sent),
-            "told by sms, as a notification rule says, after it had waited 27 s in a bundle or for the provider"
+            "SMS sent, delayed 27 s by bundling or the provider"
         );
     }
 }

@@ -1,15 +1,16 @@
 //! Parses the filter and the order of incident lists.
 
 use pd_domain::event::DedupKey;
+use pd_domain::id::PriorityId;
 use pd_domain::id::ServiceId;
 use pd_domain::incidents::state::State;
 use pd_domain::listing::{HeldFilter, IncidentFilter, Sort, SortBy};
 use pd_domain::user::Urgency;
 use pd_store::archive;
 
-use crate::on_call::teams::TeamFilter;
 use crate::rest::error::Error;
 use crate::rest::fields::variant_of;
+use crate::rest::listing::TeamFilter;
 use crate::rest::query::Query;
 
 /// Parses the query. Without `since` and `until` there is no limit of age.
@@ -18,12 +19,14 @@ pub(super) fn parse(query: &Query) -> Result<IncidentFilter, Error> {
     let time = |name| if all_dates { Ok(None) } else { query.time(name) };
     Ok(IncidentFilter {
         statuses: statuses(query)?,
-        services: query.parse_all("service_ids", "the id of a service")?,
+        services: query.parse_all("service_ids", "a service ID")?,
         urgencies: query
             .all("urgencies")
             .map(|text| variant_of("urgencies[]", text, Urgency::as_str))
             .collect::<Result<_, _>>()?,
-        users: query.parse_all("user_ids", "the id of a user")?,
+        users: query.parse_all("user_ids", "a user ID")?,
+        involved: Vec::new(),
+        priorities: query.all("priority_ids").map(priority).collect::<Result<_, _>>()?,
         key: query.get("incident_key").map(DedupKey::new),
         since: time("since")?,
         until: time("until")?,
@@ -52,14 +55,14 @@ pub(super) fn with_teams(
 /// The filter for the archive; `None` if nothing there can match.
 pub(super) fn for_archive(filter: &IncidentFilter) -> Option<archive::Filter> {
     let resolved = filter.statuses.is_empty() || filter.statuses.contains(&"resolved");
-    // Resolved incidents have no assignees.
-    let any_user = filter.users.is_empty();
+    // Resolved incidents have no assignees, only participants.
+    let any_user = filter.users.is_empty() || !filter.involved.is_empty();
     let not_held = filter.held != HeldFilter::Only;
     (resolved && any_user && not_held && !filter.matches_nothing).then(|| archive::Filter {
         services: filter.services.clone(),
         urgencies: filter.urgencies.clone(),
         key: filter.key.clone(),
-        users: Vec::new(),
+        users: filter.users.clone(),
         since: filter.since,
         until: filter.until,
     })
@@ -73,6 +76,11 @@ fn held(query: &Query) -> Result<HeldFilter, Error> {
         Some("only") => Ok(HeldFilter::Only),
         Some(other) => Err(Error::invalid(format!("held: `{other}` is not one of all, only"))),
     }
+}
+
+fn priority(text: &str) -> Result<Option<PriorityId>, Error> {
+    let invalid = |_| Error::invalid(format!("priority_ids[]: `{text}` is not a priority ID or `none`"));
+    if text == "none" { Ok(None) } else { text.parse().map(Some).map_err(invalid) }
 }
 
 fn statuses(query: &Query) -> Result<Vec<&'static str>, Error> {
@@ -99,7 +107,7 @@ pub(super) fn sort(query: &Query) -> Result<Sort, Error> {
         .map(|it| (it.by, it.descending))
         .filter(|then| *then != (SortBy::Number, first.descending));
     if fields.next().is_some() {
-        return Err(Error::invalid("sort_by: at most two fields can be sorted by"));
+        return Err(Error::invalid("sort_by: cannot sort by more than two fields"));
     }
     Ok(Sort { then, ..first })
 }
@@ -120,7 +128,7 @@ fn field(text: &str) -> Result<Sort, Error> {
     match direction {
         "asc" => Ok(Sort { by, descending: false, then: None }),
         "desc" => Ok(Sort { by, descending: true, then: None }),
-        _ => Err(Error::invalid(format!("sort_by: `{direction}` is neither asc nor desc"))),
+        _ => Err(Error::invalid(format!("sort_by: invalid direction `{direction}`; expected asc or desc"))),
     }
 }
 

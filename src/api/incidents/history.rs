@@ -11,9 +11,9 @@ use pd_domain::schedule::Span;
 use pd_store::archive::{Archive, Filter, Sort};
 
 use super::LoadedIncident;
-use crate::on_call::schedules::check_length;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
+use crate::rest::ranges::check_length;
 
 const DEFAULT_RANGE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const INCIDENTS_MAX: usize = 100_000;
@@ -25,14 +25,14 @@ pub(crate) fn range(cx: &RequestContext) -> Result<Span, Error> {
     let end = cx.query.time("until")?.map_or(now, |until| until.min(now));
     let range = Span { start: cx.query.time("since")?.unwrap_or(end.minus(DEFAULT_RANGE)), end };
     if range.is_empty() {
-        return Err(Error::invalid("since: it must be in the past, and before `until`"));
+        return Err(Error::invalid("since: must be in the past and before `until`"));
     }
     check_length(range)?;
     Ok(range)
 }
 
 pub(crate) fn services(cx: &RequestContext) -> Result<Vec<ServiceId>, Error> {
-    cx.query.parse_all("service_ids", "the id of a service")
+    cx.query.parse_all("service_ids", "a service ID")
 }
 
 /// Those of the query's services that were opened in the range, oldest first.
@@ -58,7 +58,7 @@ pub(crate) async fn of_services<'a>(
     let numbers: BTreeSet<_> = archived.iter().map(|it| it.number).chain(live.map(|it| it.number)).collect();
     if numbers.len() > INCIDENTS_MAX {
         return Err(Error::invalid(format!(
-            "more than {INCIDENTS_MAX} incidents: choose a shorter time, or fewer services"
+            "more than {INCIDENTS_MAX} incidents match; use a shorter time range or fewer services"
         )));
     }
     let read =

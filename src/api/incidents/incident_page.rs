@@ -5,28 +5,29 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::extract::{FromRequestParts as _, Path, Request, State as Extract};
-use axum::response::{Html, IntoResponse as _, Response};
+use axum::response::{Html, IntoResponse as _, Redirect, Response};
 use http::StatusCode;
 use pd_base::clock::within;
-use pd_base::details::{Details, Part};
+use pd_base::details::Details;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::Administer;
 use pd_domain::command::Operation;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incident::Status;
+use pd_domain::incident::{Alert, Status};
 use pd_domain::privacy::Viewer;
 use pd_pipeline::keyring::links::{LINK_LIFETIME, LinkGrant};
+use pd_wire::endpoints;
 
 use super::LoadedIncident;
-use crate::answers::page::notice;
-use crate::answers::page_content::Notice;
-use crate::html::{self, Reached};
+use super::briefing::Briefing;
+use crate::html::Notice;
+use crate::html::notice;
+use crate::html::{self, link_headers};
 use crate::rest::context::{Api, RequestContext};
 use crate::rest::error::Reply;
 use crate::rest::links::Links;
 use crate::rest::query::Query;
-use crate::rest::{redaction, reply};
+use crate::rest::redaction;
 use crate::routes::Routes;
 use crate::view::View;
 
@@ -35,7 +36,11 @@ use crate::view::View;
 struct Page {
     number: IncidentNumber,
     title: String,
+    priority: Option<u8>,
     status: &'static str,
+    briefing: Briefing,
+    /// Where a user who signs in can act on it.
+    app_page: String,
     urgency: &'static str,
     service: String,
     opened: String,
@@ -61,18 +66,25 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
         Path::<u64>::from_request_parts(&mut head, &()).await.ok().map(|Path(n)| IncidentNumber::new(n));
     let query = Query::parse(head.uri.query().unwrap_or(""));
     let signature = query.get("s").unwrap_or("");
-    let pass = number.and_then(|number| Some((number, api.deps.keyring.read_link(number, signature)?)));
-    let Some((number, pass)) = pass else {
-        return error_page(
-            StatusCode::FORBIDDEN,
-            "This link is not valid. Open the one in the message, or use pd show.",
-        );
+    let links = Links::of(&api.deps.settings, &head.uri, &head.headers);
+    let Some(number) = number else { return error_page(StatusCode::FORBIDDEN, INVALID_TEXT) };
+    // Users who sign in can see the incident for as long as it exists, whatever became of the link.
+    let app_page = format!("{}/app/incidents/{number}", links.root());
+    let offer_sign_in = |status, text| {
+        notice(status, &Notice::new(ERROR_HEADING, text).leading_to("Sign in to view it", app_page.clone()))
+    };
+    let expired = || (link_headers(), Redirect::to(&app_page)).into_response();
+    let Some(pass) = api.deps.keyring.read_link(number, signature) else {
+        return offer_sign_in(StatusCode::FORBIDDEN, INVALID_TEXT);
     };
     let now = api.deps.clock.now();
-    let links = Links::of(&api.deps.settings, &head.uri, &head.headers);
     let state = api.deps.incidents.borrow().clone();
-    if pass.is_revoked(state.links_revoked_at) || pass.ends_at.is_some_and(|at| now >= at) {
-        return error_page(StatusCode::GONE, EXPIRED_TEXT);
+    // No redirect: restoring a backup also revokes links, and the number may since have gone to another incident.
+    if pass.is_revoked(state.links_revoked_at) {
+        return offer_sign_in(StatusCode::GONE, REVOKED_TEXT);
+    }
+    if pass.ends_at.is_some_and(|at| now >= at) {
+        return expired();
     }
     let found = match state.incidents.get(&number) {
         Some(incident) => Some(LoadedIncident::Live(incident.clone())),
@@ -81,7 +93,7 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
             Err(_) => {
                 return error_page(
                     StatusCode::SERVICE_UNAVAILABLE,
-                    "The archive cannot be read. Try again later.",
+                    "The incident archive is unavailable. Try again later.",
                 );
             }
         },
@@ -89,26 +101,27 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
     let gone = || error_page(StatusCode::NOT_FOUND, "This incident has expired.");
     let Some(found) = found else { return gone() };
     if !is_still_valid(&pass, &found, now) {
-        return error_page(StatusCode::GONE, EXPIRED_TEXT);
+        return expired();
     }
     let said = latest_details(&api, &found, EVENTS_MAX).await;
     // An unknown zone must not keep anybody from reading.
     let zone = query.zone().ok().flatten().unwrap_or_else(Zone::utc);
     let query = Query::parse(&format!("time_zone={}", zone.name().replace('+', "%2B")));
     let Some(view) = View::new(&api.deps, &state, &links, &query, Viewer::anonymous()) else { return gone() };
-    match html::render(&show(&View { closed: found.closed(), ..view }, &found, &zone, said)) {
-        Ok(html) => (Reached::ByLink.headers(), Html(redaction::redact(&api, html.into()))).into_response(),
+    match html::render(&show(&View { closed: found.closed(), ..view }, &found, &zone, said, app_page)) {
+        Ok(html) => (link_headers(), Html(redaction::redact(&api, html.into()))).into_response(),
         Err(error) => {
-            tracing::error!(%error, "cannot render the page of an incident");
-            error_page(StatusCode::INTERNAL_SERVER_ERROR, "The page cannot be shown.")
+            tracing::error!(%error, "failed to render incident page");
+            error_page(StatusCode::INTERNAL_SERVER_ERROR, "This page could not be displayed.")
         }
     }
 }
 
-/// Shown for an expired link. It reveals nothing about the incident.
-const EXPIRED_TEXT: &str = "This link has expired. Links to incidents work for four weeks, until the incident is archived, or \
-                     until all links are revoked. `pd open` with the number of the incident creates a new \
-                     one, and `pd show` shows the incident in a terminal.";
+const ERROR_HEADING: &str = "Incident unavailable";
+const INVALID_TEXT: &str = "This link is invalid. Use the link in your notification, or run pd show.";
+/// It reveals nothing about the incident.
+const REVOKED_TEXT: &str = "This link was revoked, or the server was restored from a backup. Run `pd open` with the \
+ incident number to get a new link, or `pd show` to view the incident in a terminal.";
 
 /// Whether the incident is still where it was when the link was made: in the state, or in the archive. Links of the
 /// first release have no end; they were made when the incident changed, so they expire [`LINK_LIFE`] after its last
@@ -121,25 +134,29 @@ fn is_still_valid(pass: &LinkGrant, found: &LoadedIncident, now: Timestamp) -> b
 }
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().delete("/page_links", Administer, revoke_links)
+    Routes::default().add(endpoints::REVOKE_PAGE_LINKS, revoke_links)
 }
 
 /// Revokes all existing links to incidents' pages.
-async fn revoke_links(mut cx: RequestContext) -> Reply {
+async fn revoke_links(mut cx: RequestContext) -> Reply<()> {
     cx.submit(Operation::RevokeLinks, None).await?;
-    reply::no_content()
+    Ok(())
 }
 
 fn error_page(status: StatusCode, text: &'static str) -> Response {
-    notice(status, &Notice::new("This incident cannot be shown", text))
+    notice(status, &Notice::new(ERROR_HEADING, text))
 }
 
 /// Details of the latest events of the `max` most informative alerts.
-pub(crate) async fn latest_details(api: &Api, found: &LoadedIncident, max: usize) -> Vec<Details> {
-    let incident = found.incident();
+pub async fn latest_details(api: &Api, found: &LoadedIncident, max: usize) -> Vec<Details> {
+    details_of(api, found, found.incident().most_relevant_alerts(max)).await
+}
+
+/// Details of the latest events of these alerts, skipping events that have none.
+pub async fn details_of(api: &Api, found: &LoadedIncident, alerts: Vec<&Alert>) -> Vec<Details> {
     let mut said = Vec::new();
     let reading = async {
-        for alert in incident.most_relevant_alerts(max) {
+        for alert in alerts {
             let archived = found
                 .closed()
                 .and_then(|closed| closed.events.iter().find(|event| event.address == alert.latest));
@@ -155,18 +172,21 @@ pub(crate) async fn latest_details(api: &Api, found: &LoadedIncident, max: usize
     said
 }
 
-fn show(view: &View<'_>, found: &LoadedIncident, zone: &Zone, said: Vec<Details>) -> Page {
+fn show(view: &View<'_>, found: &LoadedIncident, zone: &Zone, said: Vec<Details>, app_page: String) -> Page {
     let incident = found.incident();
     let users: Vec<_> = incident.assignments.iter().map(|assignment| assignment.user).collect();
     let status = match incident.status {
-        Status::Triggered => "triggered: nobody has acknowledged it",
+        Status::Triggered => "triggered (not acknowledged)",
         Status::Acknowledged => "acknowledged",
         Status::Resolved { .. } => "resolved",
     };
     Page {
         number: incident.number,
         title: incident.title.to_string(),
+        priority: view.state.priority_level(incident.priority),
         status,
+        briefing: Briefing::new(view, incident, |at| zone.format(at)),
+        app_page,
         urgency: incident.urgency.as_str(),
         service: view.name(incident.service).into_owned(),
         opened: zone.format_with_zone(incident.created_at),

@@ -1,41 +1,77 @@
 //! `GET /incidents`: open and archived incidents in one order.
 
+use std::sync::Arc;
+
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use pd_domain::id::PriorityId;
 use pd_domain::incident::ClosedIncident;
-use pd_store::archive::{Row, Sort};
+use pd_domain::involvement::OwnIncidents;
+use pd_store::archive::{Row, Sort, SortBy};
 use pd_wire::rest::envelope::Page;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::incident::Incident;
 
 use super::LoadedIncident;
 use super::filter::{self, sort};
 use super::merge::{IncidentSource, is_live, merge};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 
 /// How many archived incidents are read at a time.
 const READS: usize = 8;
+/// The archive's index has no priorities, so a filter on them reads whole incidents.
+const SEARCHED_MAX: usize = 10_000;
+const NEWEST_FIRST: Sort = Sort { by: SortBy::Number, descending: true, then: None };
 
-pub(super) async fn list(cx: RequestContext) -> Reply {
+pub(super) async fn list(cx: RequestContext) -> Reply<Paged<Incident>> {
     let (found, page) = page(&cx).await?;
-    reply::paged(found.iter().map(|found| cx.show(found)).collect::<Result<_, _>>()?, page)
+    Ok(Paged::new(found.iter().map(|found| cx.show(found)).collect::<Result<_, _>>()?, page))
 }
 
 async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error> {
-    let (ask, sort) = (cx.query.page()?, sort(&cx.query)?);
-    let wanted = filter::with_teams(filter::parse(&cx.query)?, &cx.query, &cx.state)?;
-    let live = wanted.rows(&cx.state);
+    let ask = cx.query.page()?;
+    let mut wanted = filter::with_teams(filter::parse(&cx.query)?, &cx.query, &cx.state)?;
+    if cx.query.flag("involved")? {
+        let now = cx.deps().clock.now();
+        wanted.involved = wanted.users.iter().map(|user| OwnIncidents::new(&cx.state, *user, now)).collect();
+    }
+    let mut live = wanted.rows(&cx.state);
     let mut total = live.len() as u64;
+    // By importance, the open incidents come first, and the resolved ones follow like a list of their own.
+    let (open, sort) = match cx.query.get("order") {
+        None => (Vec::new(), sort(&cx.query)?),
+        Some("importance") => {
+            let incident_of =
+                |row: &Row| cx.state.incidents.get(&row.number).filter(|incident| incident.is_open());
+            let open = cx.state.by_importance(live.iter().filter_map(incident_of).map(Arc::as_ref));
+            live.retain(|row| incident_of(row).is_none());
+            (open, NEWEST_FIRST)
+        }
+        Some(other) => return Err(Error::invalid(format!("order: expected `importance`, got `{other}`"))),
+    };
+    let start = (ask.offset as usize).saturating_sub(open.len());
+    let end = ask.end().saturating_sub(open.len());
     let archived = match filter::for_archive(&wanted) {
         None => Vec::new(),
+        Some(filter) if !wanted.priorities.is_empty() => {
+            let needed = if ask.count_total || sort != NEWEST_FIRST { usize::MAX } else { end + 1 };
+            let mut rows = archived_with_priority(cx, &filter, &wanted.priorities, needed).await?;
+            total += rows.len() as u64;
+            rows.sort_by(|first, second| sort.compare(first, second));
+            rows
+        }
         Some(filter) => {
             if ask.count_total {
                 // An incident that is being archived counts twice; the page itself shows it once.
                 total += cx.deps().archive.count(&filter).await?;
             }
-            archived_rows(cx, &filter, sort, &live, ask.end() + 1).await?
+            archived_rows(cx, &filter, sort, &live, end + 1).await?
         }
     };
-    let (picks, more) = merge(live, archived, sort, ask.offset as usize, ask.end());
+    let (rest, has_more_rows) = merge(live, archived, sort, start, end);
+    let more = has_more_rows || open.len() > ask.end();
+    let first = open.iter().take(ask.end()).skip(ask.offset as usize);
+    let picks = first.map(|incident| IncidentSource::Live(incident.number)).chain(rest).collect();
     Ok((load(cx, picks).await?, ask.page_info(more, total)))
 }
 
@@ -57,6 +93,23 @@ async fn archived_rows(
         }
         max = wanted + live_too;
     }
+}
+
+/// The newest `needed` archived incidents that have one of these priorities.
+async fn archived_with_priority(
+    cx: &RequestContext,
+    filter: &pd_store::archive::Filter,
+    priorities: &[Option<PriorityId>],
+    needed: usize,
+) -> Result<Vec<Row>, Error> {
+    let archive = &cx.deps().archive;
+    let mut rows = archive.rows(filter, NEWEST_FIRST, SEARCHED_MAX).await?;
+    rows.retain(|row| !cx.state.incidents.contains_key(&row.number));
+    let checked = stream::iter(rows).map(|row| async move {
+        let closed = archive.get(row.number).await?;
+        Ok::<_, Error>(closed.filter(|closed| priorities.contains(&closed.incident.priority)).map(|_| row))
+    });
+    checked.buffered(READS).try_filter_map(|row| std::future::ready(Ok(row))).take(needed).try_collect().await
 }
 
 /// Reads the incidents of a page. One that expired since its row was read is left out.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use axum::extract::Path;
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
 use pd_domain::id::{IncidentNumber, LongId, UserId};
@@ -10,13 +9,15 @@ use pd_domain::incident::{ClosedIncident, Incident, LogEntry, LogEntryKind};
 use pd_domain::user::User;
 use pd_store::archive::{Filter, Sort, SortBy};
 use pd_wire::rest::envelope::Named;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::log_entry as wire;
 use serde::Serialize;
 use strum::VariantArray as _;
 
 use super::LoadedIncident;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::view::{View, is_overview, notification_type};
 
 /// No page reaches beyond this many entries, so `total` counts no further, and no more incidents are searched.
@@ -54,49 +55,49 @@ impl EntryFilter {
 }
 
 /// Newest first.
-pub(super) async fn of_incident(cx: RequestContext, Path(id): Path<String>) -> Reply {
+pub(super) async fn of_incident(cx: RequestContext, id: String) -> Reply<Paged<wire::LogEntry>> {
     let found = cx.find(&id).await?;
     let wanted = EntryFilter::parse(&cx)?;
     let entries = found.incident().log_entries().rev().filter(|(_, entry)| wanted.matches(entry));
     let (entries, page) = cx.query.page()?.take_page(entries);
     let view = cx.view_of(found.closed())?;
     let entries = entries.iter().map(|(index, entry)| view.log_entry(found.incident(), *index, entry));
-    reply::paged(entries.collect(), page)
+    Ok(Paged::new(entries.collect(), page))
 }
 
-pub(super) async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+pub(super) async fn get(cx: RequestContext, id: String) -> Reply<One<wire::LogEntry>> {
     let unknown = || Error::unknown_id("log entry", &id);
     let Some(LongId::LogEntry(number, index)) = cx.id_key()?.decode(&id) else { return Err(unknown()) };
     let found = cx.find_number(number).await?.ok_or_else(unknown)?;
     let entry = found.incident().log_entries().find(|(i, _)| *i == index);
     let (index, entry) = entry.ok_or_else(unknown)?;
-    reply::one(cx.view_of(found.closed())?.log_entry(found.incident(), index, entry))
+    Ok(One(cx.view_of(found.closed())?.log_entry(found.incident(), index, entry)))
 }
 
 /// Of all incidents, newest first.
-pub(super) async fn list(cx: RequestContext) -> Reply {
+pub(super) async fn list(cx: RequestContext) -> Reply<Paged<wire::LogEntry>> {
     log_entries(&cx, EntryFilter::parse(&cx)?).await
 }
 
 /// Those by or about a user, newest first.
-pub(super) async fn of_user(cx: RequestContext, Path(id): Path<String>) -> Reply {
+pub(super) async fn of_user(cx: RequestContext, id: String) -> Reply<Paged<wire::LogEntry>> {
     log_entries(&cx, EntryFilter { user: Some(cx.object::<User>(&id)?.id), ..EntryFilter::parse(&cx)? }).await
 }
 
 /// The messages of pages, newest first.
-pub(super) async fn notifications(cx: RequestContext) -> Reply {
+pub(super) async fn notifications(cx: RequestContext) -> Reply<Paged<wire::ListedNotification>> {
     let kind = cx.query.get("filter");
     let is_wanted = |it: &Channel| kind.is_none_or(|kind| notification_type(*it) == kind);
     let channels: Vec<_> = Channel::VARIANTS.iter().copied().filter(is_wanted).collect();
     if channels.is_empty() {
-        return Err(Error::invalid("filter: expected a type of notification, such as `sms_notification`"));
+        return Err(Error::invalid("filter: expected a notification type, such as `sms_notification`"));
     }
     let wanted = EntryFilter { channels: Some(channels), ..EntryFilter::parse(&cx)? };
     newest_page(&cx, wanted, |view, incident, index, entry| view.listed_notification(incident, index, entry))
         .await
 }
 
-async fn log_entries(cx: &RequestContext, wanted: EntryFilter) -> Reply {
+async fn log_entries(cx: &RequestContext, wanted: EntryFilter) -> Reply<Paged<wire::LogEntry>> {
     newest_page(cx, wanted, |view, incident, index, entry| Some(view.log_entry(incident, index, entry))).await
 }
 
@@ -104,7 +105,7 @@ async fn newest_page<T: Named + Serialize>(
     cx: &RequestContext,
     wanted: EntryFilter,
     show: fn(&View<'_>, &Incident, u32, &LogEntry) -> Option<T>,
-) -> Reply {
+) -> Reply<Paged<T>> {
     let ask = cx.query.page()?;
     let mut newest = NewestEntries::new(if ask.count_total { ENTRIES_MAX } else { ask.end() + 1 });
     let mut archived = BTreeMap::new();
@@ -130,7 +131,7 @@ async fn newest_page<T: Named + Serialize>(
             archived.insert(number, found);
         }
     }
-    reply::paged(entries, page)
+    Ok(Paged::new(entries, page))
 }
 
 /// Reads the archive, latest resolved first, until nothing older can be among the newest.

@@ -1,6 +1,8 @@
 //! The resources of incidents, and how an incident is found in the state or in the archive.
 
 mod alerts;
+mod amend;
+pub mod briefing;
 mod change;
 mod create;
 pub(crate) mod explanation;
@@ -8,80 +10,105 @@ pub(crate) mod explanation_text;
 mod filter;
 pub(crate) mod history;
 mod incident_links;
-pub(crate) mod incident_page;
+pub mod incident_page;
 mod list;
 mod log_entries;
 pub(crate) mod merge;
 mod merging;
 pub(crate) mod message_preview;
 mod notes;
+pub mod page;
+mod postmortem;
 mod read;
 mod responders;
 mod snooze;
-pub(crate) mod timeline_text;
+pub mod summary;
 pub(crate) mod undo;
 mod updates;
 
 use std::sync::Arc;
 
-use pd_domain::access::Access::{Observe, Respond};
+use pd_domain::answer::is_involved;
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{ClosedIncident, Incident};
 use pd_domain::incidents::state::State;
 use pd_store::archive::Archive;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::Page;
 use pd_wire::rest::incident as wire;
 
-use super::routes::{Routes, SelfService};
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
+use crate::routes::Routes;
 
 pub(super) fn routes() -> Routes {
-    let oneself = SelfService::CheckedByHandler("oneself");
     Routes::default()
-        .get("/incidents", Observe, list::list)
-        .post("/incidents", Respond, create::create)
-        .put("/incidents", Respond, change::many)
-        .get("/incidents/{id}", Observe, read::get)
-        .put("/incidents/{id}", Respond, change::one)
-        .get("/incidents/{id}/events", Observe, read::events)
-        .get("/incidents/{id}/notes", Observe, notes::list)
-        .post("/incidents/{id}/notes", Respond, notes::create)
-        .put("/incidents/{id}/notes/{note_id}", Respond, notes::update)
-        .delete("/incidents/{id}/notes/{note_id}", Respond, notes::delete)
-        .post("/incidents/snooze", Respond, snooze::many)
-        .post("/incidents/{id}/snooze", Respond, snooze::one)
-        .put("/incidents/{id}/merge", Respond, merging::merge)
-        .post("/incidents/{id}/responder_requests", Respond, responders::create)
-        .put("/incidents/{id}/responder_requests/cancel", Respond, responders::cancel)
-        .put("/incidents/{id}/responder_requests/reply", Respond, responders::answer)
-        .or_self(SelfService::CheckedByHandler("when one was asked"))
-        .get("/incidents/{id}/status_updates", Observe, updates::list)
-        .post("/incidents/{id}/status_updates", Respond, updates::create)
-        .get("/incidents/{id}/status_updates/subscribers", Observe, updates::subscribers)
-        .post("/incidents/{id}/status_updates/subscribers", Respond, updates::subscribe)
-        .or_self(oneself)
-        .post("/incidents/{id}/status_updates/unsubscribe", Respond, updates::unsubscribe)
-        .or_self(oneself)
-        .get("/incidents/{id}/links", Observe, incident_links::list)
-        .post("/incidents/{id}/links", Respond, incident_links::create)
-        .delete("/incidents/{id}/links/{link_id}", Respond, incident_links::delete)
-        .get("/incidents/{id}/alerts", Observe, alerts::list)
-        .put("/incidents/{id}/alerts", Respond, alerts::put_many)
-        .get("/incidents/{id}/alerts/{alert_id}", Observe, alerts::get)
-        .put("/incidents/{id}/alerts/{alert_id}", Respond, alerts::put_one)
-        .get("/incidents/{id}/log_entries", Observe, log_entries::of_incident)
-        .get("/log_entries", Observe, log_entries::list)
-        .computes()
-        .get("/log_entries/{id}", Observe, log_entries::get)
-        .get("/notifications", Observe, log_entries::notifications)
-        .computes()
-        .get("/users/{id}/log_entries", Observe, log_entries::of_user)
-        .computes()
+        .add(endpoints::LIST_INCIDENTS, list::list)
+        .add(endpoints::CREATE_INCIDENT, create::create)
+        .add(endpoints::UPDATE_INCIDENTS, change::many)
+        .add(endpoints::GET_INCIDENT, read::get)
+        .add(endpoints::UPDATE_INCIDENT, change::one)
+        .add(endpoints::SEND_PAGE, page::send)
+        .add(endpoints::GET_INCIDENT_SUMMARY, summary::get)
+        .add(endpoints::GET_POSTMORTEM, postmortem::get)
+        .add(endpoints::LIST_INCIDENT_EVENTS, read::events)
+        .add(endpoints::LIST_NOTES, notes::list)
+        .add(endpoints::CREATE_NOTE, notes::create)
+        .add(endpoints::UPDATE_NOTE, notes::update)
+        .add(endpoints::DELETE_NOTE, notes::delete)
+        .add(endpoints::SNOOZE_INCIDENTS, snooze::many)
+        .add(endpoints::SNOOZE_INCIDENT, snooze::one)
+        .add(endpoints::MERGE_INCIDENTS, merging::merge)
+        .add(endpoints::REQUEST_RESPONDERS, responders::create)
+        .add(endpoints::CANCEL_RESPONDER_REQUEST, responders::cancel)
+        .add(endpoints::ANSWER_RESPONDER_REQUEST, responders::answer)
+        .add(endpoints::LIST_STATUS_UPDATES, updates::list)
+        .add(endpoints::CREATE_STATUS_UPDATE, updates::create)
+        .add(endpoints::LIST_SUBSCRIBERS, updates::subscribers)
+        .add(endpoints::ADD_SUBSCRIBERS, updates::subscribe)
+        .add(endpoints::REMOVE_SUBSCRIBERS, updates::unsubscribe)
+        .add(endpoints::LIST_LINKS, incident_links::list)
+        .add(endpoints::CREATE_LINK, incident_links::create)
+        .add(endpoints::DELETE_LINK, incident_links::delete)
+        .add(endpoints::LIST_ALERTS, alerts::list)
+        .add(endpoints::UPDATE_ALERTS, alerts::put_many)
+        .add(endpoints::GET_ALERT, alerts::get)
+        .add(endpoints::UPDATE_ALERT, alerts::put_one)
+        .add(endpoints::LIST_INCIDENT_LOG_ENTRIES, log_entries::of_incident)
+        .add(endpoints::LIST_LOG_ENTRIES, log_entries::list)
+        .add(endpoints::GET_LOG_ENTRY, log_entries::get)
+        .add(endpoints::LIST_NOTIFICATIONS, log_entries::notifications)
+        .add(endpoints::LIST_USER_LOG_ENTRIES, log_entries::of_user)
+}
+
+impl RequestContext {
+    /// Finds an incident that the caller may acknowledge, resolve or snooze.
+    pub(crate) async fn find_answerable(&self, id: &str) -> Result<Arc<Incident>, Error> {
+        self.require_involvement(id).await?;
+        self.find_changeable(id).await
+    }
+
+    /// Fails unless the caller may respond to every incident, or was called to this one.
+    pub(crate) async fn require_involvement(&self, id: &str) -> Result<(), Error> {
+        if !self.may_act_for_others() {
+            let found = self.find(id).await.ok();
+            let involved = self
+                .token
+                .user
+                .filter(|user| found.as_ref().is_some_and(|found| is_involved(*user, found.incident())));
+            if involved.is_none() {
+                let id = found.map_or_else(|| id.to_owned(), |found| format!("#{}", found.incident().number));
+                return Err(Error::denied(format!(
+                    "you are not assigned to incident {id}, and your role cannot respond to other incidents"
+                )));
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Maximum number of incidents or alerts in one request.
-pub(crate) const MANY_MAX: usize = 250;
+pub const MANY_MAX: usize = 250;
 
 /// The answer to a request that changed several has one page.
 const PAGE_OF_CHANGED: Page = Page { limit: MANY_MAX as u32, offset: 0, more: false, total: None };
@@ -96,13 +123,13 @@ fn check_incidents<T>(incidents: &[T]) -> Result<(), Error> {
 /// Refuses a list that is too long; `name` is its field.
 fn check_count<T>(name: &str, list: &[T]) -> Result<(), Error> {
     if list.len() > MANY_MAX {
-        return Err(Error::too_large(format!("{name}: more than {MANY_MAX} at once")));
+        return Err(Error::too_large(format!("{name}: at most {MANY_MAX} are allowed per request")));
     }
     Ok(())
 }
 
 /// An incident from the state or from the archive.
-pub(crate) enum LoadedIncident {
+pub enum LoadedIncident {
     Live(Arc<Incident>),
     Archived(Box<ClosedIncident>),
 }
@@ -119,7 +146,7 @@ impl LoadedIncident {
         Ok(archive.get(number).await?.map(|closed| Self::Archived(Box::new(closed))))
     }
 
-    pub(crate) fn incident(&self) -> &Incident {
+    pub fn incident(&self) -> &Incident {
         match self {
             Self::Live(incident) => incident,
             Self::Archived(closed) => &closed.incident,
@@ -127,7 +154,7 @@ impl LoadedIncident {
     }
 
     /// The archived form, if it is archived.
-    pub(crate) fn closed(&self) -> Option<&ClosedIncident> {
+    pub fn closed(&self) -> Option<&ClosedIncident> {
         match self {
             Self::Live(_) => None,
             Self::Archived(closed) => Some(closed),
@@ -160,13 +187,18 @@ impl RequestContext {
         }
     }
 
-    pub(crate) async fn find(&self, id: &str) -> Result<LoadedIncident, Error> {
+    pub async fn find(&self, id: &str) -> Result<LoadedIncident, Error> {
         let number = self.number(id)?;
         self.find_number(number).await?.ok_or_else(|| Error::unknown_id("incident", id))
     }
 
-    pub(crate) async fn find_number(&self, number: IncidentNumber) -> Result<Option<LoadedIncident>, Error> {
-        LoadedIncident::find(&self.state, &*self.deps().archive, number).await
+    pub async fn find_number(&self, number: IncidentNumber) -> Result<Option<LoadedIncident>, Error> {
+        if let Some(incident) = self.state.incidents.get(&number) {
+            return Ok(Some(LoadedIncident::Live(incident.clone())));
+        }
+        // Another server may just have added a note.
+        let closed = self.deps().archive.get_latest(number).await?;
+        Ok(closed.map(|closed| LoadedIncident::Archived(Box::new(closed))))
     }
 
     /// An incident that can still be changed.
@@ -174,7 +206,7 @@ impl RequestContext {
         match self.find(id).await? {
             LoadedIncident::Live(incident) => Ok(incident),
             LoadedIncident::Archived(closed) => Err(Error::already_resolved(format!(
-                "incident #{} is resolved and archived; it cannot be changed any more",
+                "incident #{} is resolved and archived; only notes, links and status updates can be added",
                 closed.incident.number
             ))),
         }

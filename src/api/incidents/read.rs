@@ -1,29 +1,31 @@
 //! `GET /incidents/{id}`, and the events of its alerts.
 
-use axum::extract::Path;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::{Alert, StoredEvent};
 use pd_pipeline::door::EventSizeLimit;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::event as wire;
 use pd_wire::rest::event::Which;
+use pd_wire::rest::incident::Incident;
 
 use super::LoadedIncident;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 
 /// How many events are read at a time.
 const READS: usize = 8;
 /// Maximum size of the events in one answer, in bytes: beyond it, later events are cut to some lines.
 pub(crate) const EVENTS_BYTES_MAX: usize = 2 << 20;
 
-pub(super) async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+pub(super) async fn get(cx: RequestContext, id: String) -> Reply<One<Incident>> {
     let found = cx.find(&id).await?;
-    reply::one(cx.show(&found)?)
+    Ok(One(cx.show(&found)?))
 }
 
 /// An addition of `pd`. The first and the latest event of each alert, complete; only one if they are the same.
-pub(super) async fn events(cx: RequestContext, Path(id): Path<String>) -> Reply {
+pub(super) async fn events(cx: RequestContext, id: String) -> Reply<Paged<wire::StoredEvent>> {
     let found = cx.find(&id).await?;
     let alerts = (0u32..).zip(&found.incident().alerts);
     let wanted: Vec<(u32, &Alert, Which, EventAddress)> = alerts
@@ -44,7 +46,7 @@ pub(super) async fn events(cx: RequestContext, Path(id): Path<String>) -> Reply 
             view.kept_event(found.incident(), (*index, alert), *which, kept.as_ref())
         })
         .collect();
-    reply::paged(events, page)
+    Ok(Paged::new(events, page))
 }
 
 impl RequestContext {

@@ -1,25 +1,36 @@
 //! `/incidents/{id}/responder_requests`
 
-use axum::extract::Path;
 use pd_domain::command::Operation;
 use pd_domain::id::{PolicyId, UserId};
 use pd_domain::incident::Incident;
-use pd_wire::rest::responder::{NewTarget, RequestCancel, RequestCreate, RequestReply};
+use pd_domain::incidents::decide::first_level_users;
+use pd_domain::incidents::state::State;
+use pd_domain::responder::{Reply as ResponderReply, Responder};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::responder::{
+    CancelOutcome, CancelTarget, NewTarget, RequestCancel, RequestCancelled, RequestCreate, RequestReply,
+    ResponderRequest,
+};
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::id_of;
-use crate::rest::reply;
 
 const TARGETS: &str = "responder_request_targets";
+
+#[derive(Clone, Copy)]
+enum Target {
+    User(UserId),
+    Policy(PolicyId),
+}
 
 /// Answers 200, as PagerDuty does.
 pub(super) async fn create(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(new): Body<RequestCreate>,
-) -> Reply {
+    id: String,
+    new: RequestCreate,
+) -> Reply<One<ResponderRequest>> {
     let incident = cx.find_changeable(&id).await?.number;
     let requester = new.requester_id.as_deref().filter(|id| !id.is_empty());
     if let Some(requester) = requester {
@@ -35,25 +46,70 @@ pub(super) async fn create(
 
 pub(super) async fn cancel(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(cancel): Body<RequestCancel>,
-) -> Reply {
-    let incident = cx.find_changeable(&id).await?.number;
-    let (users, policies) = targets(&cancel.responder_request_targets)?;
-    if !policies.is_empty() {
-        let error = format!("{TARGETS}: only users can be named; name those who were asked");
-        return Err(Error::invalid(error));
+    id: String,
+    cancel: RequestCancel,
+) -> Reply<RequestCancelled> {
+    let incident = cx.find_changeable(&id).await?;
+    let given = cancel.responder_request_targets;
+    super::check_count(TARGETS, &given)?;
+    let cancels_all = given.is_empty();
+    let mut users = Vec::new();
+    let mut asked = Vec::new();
+    for (index, given) in given.into_iter().enumerate() {
+        let is_strict = matches!(given, CancelTarget::Nested(_));
+        let (CancelTarget::Flat(reference)
+        | CancelTarget::Nested(NewTarget { responder_request_target: reference })) = given;
+        let target = target(&format!("{TARGETS}[{index}]"), &reference)?;
+        let responders = asked_through(&cx.state, &incident, target);
+        match target {
+            // The command rejects a user who was not asked.
+            Target::User(user) if is_strict => users.push(user),
+            Target::User(_) | Target::Policy(_) => users.extend(&responders),
+        }
+        asked.push((reference, responders));
     }
-    cx.submit(Operation::CancelResponders { incident, users }, Some(&incident.to_string())).await?;
-    show(&cx, &id).await
+    // To the command, no users means all of them.
+    if cancels_all || !users.is_empty() {
+        let operation = Operation::CancelResponders { incident: incident.number, users };
+        cx.submit(operation, Some(&incident.number.to_string())).await?;
+    }
+
+    let found = cx.find(&id).await?;
+    let outcome = |(target, users): (ReferenceInput, Vec<UserId>)| {
+        let responders =
+            found.incident().responders.iter().filter(|responder| users.contains(&responder.user));
+        let reply = responders
+            .map(|responder| responder.reply)
+            .min_by_key(|reply| *reply != ResponderReply::Cancelled);
+        CancelOutcome { target, result: reply.map_or("not_found", |reply| reply.as_str()).to_owned() }
+    };
+    let responder_request = cx.view()?.responder_requests(found.incident()).pop();
+    if cancels_all && responder_request.is_none() {
+        return Err(Error::unknown_id("responder request", &id));
+    }
+    Ok(RequestCancelled {
+        responder_request_targets: asked.into_iter().map(outcome).collect(),
+        responder_request,
+    })
+}
+
+/// The incident's responders whom a target stands for. For a policy, these were on its first level when they were asked.
+fn asked_through(state: &State, incident: &Incident, target: Target) -> Vec<UserId> {
+    let is_meant = |responder: &&Responder| match target {
+        Target::User(user) => responder.user == user,
+        Target::Policy(id) => state.policies.get(&id).is_some_and(|policy| {
+            first_level_users(state, policy, responder.requested_at).contains(&responder.user)
+        }),
+    };
+    incident.responders.iter().filter(is_meant).map(|responder| responder.user).collect()
 }
 
 /// An addition of `pd`, by which a requested user answers.
 pub(super) async fn answer(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(reply): Body<RequestReply>,
-) -> Reply {
+    id: String,
+    reply: RequestReply,
+) -> Reply<One<ResponderRequest>> {
     let incident = cx.find_changeable(&id).await?.number;
     let joined = match reply.state.as_str() {
         "joined" => true,
@@ -67,26 +123,35 @@ pub(super) async fn answer(
 }
 
 fn targets(targets: &[NewTarget]) -> Result<(Vec<UserId>, Vec<PolicyId>), Error> {
+    super::check_count(TARGETS, targets)?;
     let (mut users, mut policies) = (Vec::new(), Vec::new());
-    for (index, target) in targets.iter().enumerate() {
-        let path = format!("{TARGETS}[{index}].responder_request_target");
-        let target = &target.responder_request_target;
-        match target.kind.as_deref().unwrap_or("user_reference") {
-            "user_reference" | "user" => users.push(id_of(&path, target)?),
-            "escalation_policy_reference" | "escalation_policy" => policies.push(id_of(&path, target)?),
-            other => {
-                let kinds = "user_reference, escalation_policy_reference";
-                return Err(Error::invalid(format!("{path}.type: `{other}` is not one of {kinds}")));
-            }
+    for (index, given) in targets.iter().enumerate() {
+        match target(
+            &format!("{TARGETS}[{index}].responder_request_target"),
+            &given.responder_request_target,
+        )? {
+            Target::User(user) => users.push(user),
+            Target::Policy(policy) => policies.push(policy),
         }
     }
     Ok((users, policies))
 }
 
+fn target(path: &str, reference: &ReferenceInput) -> Result<Target, Error> {
+    match reference.kind.as_deref().unwrap_or("user_reference") {
+        "user_reference" | "user" => id_of(path, reference).map(Target::User),
+        "escalation_policy_reference" | "escalation_policy" => id_of(path, reference).map(Target::Policy),
+        other => {
+            let kinds = "user_reference, escalation_policy_reference";
+            Err(Error::invalid(format!("{path}.type: `{other}` is not one of {kinds}")))
+        }
+    }
+}
+
 /// The latest request.
-async fn show(cx: &RequestContext, id: &str) -> Reply {
+async fn show(cx: &RequestContext, id: &str) -> Reply<One<ResponderRequest>> {
     let found = cx.find(id).await?;
     let incident: &Incident = found.incident();
     let latest = cx.view()?.responder_requests(incident).pop();
-    reply::one(latest.ok_or_else(|| Error::unknown_id("responder request", id))?)
+    Ok(One(latest.ok_or_else(|| Error::unknown_id("responder request", id))?))
 }

@@ -1,45 +1,45 @@
 //! `/undo`: shows and undoes the caller's last action on incidents or overrides. An addition of `pd`.
 
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Observe, Respond};
 use pd_domain::action::{NotUndoneReason, UNDO_WITHIN};
 use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::id::{IncidentNumber, ScheduleId};
 use pd_domain::incident::Agent;
 use pd_domain::schedule::{Override, Span};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::undo::{LastAction, NotUndone, ScheduleOverride, Undo};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/undo", Observe, last).post("/undo", Respond, undo)
+    Routes::default().add(endpoints::GET_LAST_ACTION, last).add(endpoints::UNDO, undo)
 }
 
 /// What would be undone.
-async fn last(cx: RequestContext) -> Reply {
+async fn last(cx: RequestContext) -> Reply<One<LastAction>> {
     let user =
-        cx.actor()?.user.ok_or_else(|| Error::invalid("only a user has actions that can be undone"))?;
+        cx.actor()?.user.ok_or_else(|| Error::invalid("undo is only available when acting as a user"))?;
     let action = cx.state.last_actions.get(&user);
     let action = action.ok_or_else(|| Error::not_found("there is nothing to undo"))?;
     let until = action.what.is_undoable().then(|| action.at.plus(UNDO_WITHIN));
     let until = until.filter(|until| *until >= cx.deps().clock.now());
     let incidents = action.before.iter().map(|before| reference(&cx, before.number));
-    reply::one(LastAction {
+    Ok(One(LastAction {
         action: action.what.as_str().to_owned(),
         at: action.at.to_iso(),
         undoable_until: until.map(|until| until.to_iso()),
         incidents: incidents.collect::<Result<_, _>>()?,
         cover: action.cover.as_ref().map(|it| override_change(&cx, it.schedule, &it.entry)).transpose()?,
-    })
+    }))
 }
 
-async fn undo(mut cx: RequestContext) -> Reply {
+async fn undo(mut cx: RequestContext) -> Reply<One<Undo>> {
     let CommandOutput::Undone(undone) = cx.submit(Operation::Undo, None).await? else {
-        return Err(Error::internal("undoing returned an unexpected result"));
+        return Err(Error::internal("undo returned an unexpected result"));
     };
     let incidents = undone.restored.iter().map(|number| reference(&cx, *number));
     let incidents = incidents.collect::<Result<_, _>>()?;
@@ -49,13 +49,13 @@ async fn undo(mut cx: RequestContext) -> Reply {
             reason: reason_text(&cx, left.why)?,
         })
     });
-    reply::one(Undo {
+    Ok(One(Undo {
         action: undone.what.as_str().to_owned(),
         at: undone.at.to_iso(),
         left: left.collect::<Result<_, _>>()?,
         cover: undone.cover.as_ref().map(|(id, entry)| override_change(&cx, *id, entry)).transpose()?,
         incidents,
-    })
+    }))
 }
 
 /// Times are in the schedule's zone, as in lists of overrides.
@@ -81,16 +81,16 @@ fn reason_text(cx: &RequestContext, why: NotUndoneReason) -> Result<String, Erro
     let view = cx.view()?;
     Ok(match why {
         NotUndoneReason::ActedSince(Agent::User(user)) => {
-            format!("{} has acted on it since", view.name(user))
+            format!("{} has since updated the incident", view.name(user))
         }
-        NotUndoneReason::ActedSince(_) => "it has changed since".to_owned(),
-        NotUndoneReason::Gone => "it is archived".to_owned(),
+        NotUndoneReason::ActedSince(_) => "the incident has since changed".to_owned(),
+        NotUndoneReason::Gone => "the incident has been archived".to_owned(),
         NotUndoneReason::TargetClosed(into) => {
-            format!("incident #{into}, into which it was merged, is not open any more")
+            format!("the incident was merged into #{into}, which is no longer open")
         }
-        NotUndoneReason::KeyTaken(other) => format!("incident #{other} has its dedup key now"),
+        NotUndoneReason::KeyTaken(other) => format!("the dedup key is now used by incident #{other}"),
         NotUndoneReason::Removed => {
-            "one of its earlier users, or its earlier escalation policy, was removed".to_owned()
+            "a previous assignee or its previous escalation policy was deleted".to_owned()
         }
     })
 }

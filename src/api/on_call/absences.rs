@@ -2,42 +2,35 @@
 
 use std::time::Duration;
 
-use axum::extract::Path;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::incidents::state::State;
 use pd_domain::schedule::{Span, clip, join_by_user};
 use pd_domain::user::User;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::feed::Absence;
+use pd_wire::rest::shifts::Effect;
 use pd_wire::rest::shifts::TimeAway;
 
-use super::schedules::{check_cost, check_length, parse_time};
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
-use crate::routes::{Routes, SelfService};
+use crate::rest::ranges::{check_cost, check_length, parse_time};
+use crate::routes::Routes;
 
 /// How far ahead absences are listed.
 const AHEAD: Duration = Duration::from_hours(366 * 24);
 
 pub(crate) fn routes() -> Routes {
-    let own = SelfService::OwnPath("one's own");
     Routes::default()
-        .get("/absences", Observe, list)
-        .computes()
-        .post("/users/{id}/absences", Configure, go_away)
-        .computes()
-        .or_self(own)
-        .delete("/users/{id}/absences", Configure, come_back)
-        .computes()
-        .or_self(own)
+        .add(endpoints::LIST_TIME_OFF, list)
+        .add(endpoints::ADD_TIME_OFF, go_away)
+        .add(endpoints::CANCEL_TIME_OFF, come_back)
 }
 
 /// Those that have not ended, the earliest first.
-async fn list(cx: RequestContext) -> Reply {
+async fn list(cx: RequestContext) -> Reply<Paged<TimeAway>> {
     let (view, now) = (cx.view()?, cx.deps().clock.now());
     let all = cx
         .state
@@ -51,14 +44,10 @@ async fn list(cx: RequestContext) -> Reply {
         let zone = Zone::named_or_utc(&user.time_zone);
         TimeAway { user: view.reference(user.id), start: zone.to_iso(span.start), end: zone.to_iso(span.end) }
     });
-    reply::paged(shown.collect(), page)
+    Ok(Paged::new(shown.collect(), page))
 }
 
-async fn go_away(
-    mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(new)): Body<One<Absence>>,
-) -> Reply {
+async fn go_away(mut cx: RequestContext, id: String, One(new): One<Absence>) -> Reply<One<Effect>> {
     let user = cx.object::<User>(&id)?;
     let zone = Zone::named_or_utc(&user.time_zone);
     let span = Span {
@@ -67,16 +56,16 @@ async fn go_away(
     };
     check_length(span)?;
     for schedule in cx.state.schedules.referrers(user.id) {
-        check_cost(schedule.cost(span))?;
+        check_cost(cx.state.render_cost(schedule.id, span))?;
     }
     let (mut effect, after) = cx.change_shifts(Operation::GoAway { user: user.id, span }).await?;
     let rest = clip(span, Span { start: cx.deps().clock.now(), ..Span::ALWAYS });
     effect.warnings.extend(rest.into_iter().flat_map(|span| remaining_shifts(&after, &user, span)));
-    reply::one(effect)
+    Ok(One(effect))
 }
 
 /// Takes back the time from `since` to `until`; without them, all of it.
-async fn come_back(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn come_back(mut cx: RequestContext, id: String) -> Reply<One<Effect>> {
     let user = cx.object::<User>(&id)?;
     let (start, end) = (cx.query.time("since")?, cx.query.time("until")?);
     let span = Span {
@@ -84,14 +73,16 @@ async fn come_back(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
         end: end.unwrap_or(pd_domain::schedule::TIME_MAX),
     };
     if span.is_empty() {
-        return Err(Error::invalid("until: it is not after `since`"));
+        return Err(Error::invalid("until: must be after `since`"));
     }
     let (mut effect, after) = cx.change_shifts(Operation::ComeBack { user: user.id, span }).await?;
     let is_in_span = |it: &Span| clip(*it, span).is_some();
-    for calendar in after.calendars.referrers(user.id).filter(|it| it.absences.iter().any(is_in_span)) {
-        effect.warnings.push(format!("{} is still away by the calendar {}", user.name, calendar.name));
+    for calendar in
+        after.calendars.referrers(user.id).filter(|it| it.absences_of(user.id).any(|span| is_in_span(&span)))
+    {
+        effect.warnings.push(format!("{} still has time off from calendar {}", user.name, calendar.name));
     }
-    reply::one(effect)
+    Ok(One(effect))
 }
 
 /// For each schedule, the first shift that stays with a user who is away.
@@ -101,7 +92,7 @@ fn remaining_shifts(state: &State, user: &User, away: Span) -> Vec<String> {
         let shifts = join_by_user(&state.resolve_schedule(schedule).shifts(away));
         let (span, _) = shifts.into_iter().find(|(_, on_call)| *on_call == user.id)?;
         Some(format!(
-            "nobody stands in for {} in {} from {}: `pd cover ask` or `pd override create` finds somebody",
+            "nobody is covering for {} in {} from {}; use `pd cover ask` or `pd override create` to arrange cover",
             user.name,
             schedule.name,
             zone.format_with_zone(span.start)

@@ -3,15 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use pd_base::encoding::shell_quote;
 use pd_base::zone::Zone;
-use pd_channels::check_address;
+use pd_channels::AddressRules;
 use pd_domain::team_channel::TeamChannel;
 use pd_domain::user::{Channel, ContactMethod, User};
 use pd_wire::rest::analysis::Finding;
 use pd_wire::rest::reference::Reference;
 
-use super::check::{PROBLEM, WARNING};
 use crate::view::View;
+use crate::view::analysis_text::{PROBLEM, WARNING};
 
 /// Maximum number of contact methods that one finding names.
 const REASONS_MAX: usize = 5;
@@ -19,10 +20,10 @@ const REASONS_MAX: usize = 5;
 /// Findings for contact methods and time zones that must be corrected. They leave out the addresses, because not every
 /// user who may run the check may see them. Contact methods outside `channels` are skipped: nothing is sent by them
 /// yet.
-pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Finding> {
+pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>, rules: &AddressRules) -> Vec<Finding> {
     let users = view.state.users.values();
     let of = |user| {
-        let found = methods(view, user, channels).into_iter().chain(all_failed(view, user, channels));
+        let found = methods(view, user, channels, rules).into_iter().chain(all_failed(view, user, channels));
         let found = found.chain(opted_out(view, user, channels));
         found.chain(unverified(view, user, channels)).chain(time_zone(view, user)).collect::<Vec<_>>()
     };
@@ -46,10 +47,12 @@ fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + '
     tests.filter_map(|(schedule, test)| {
         let user = view.state.users.get(&test.user)?;
         let summary = format!(
-            "user {}: has not answered the test page for the shift from {} in schedule {}; `pd user test '{0}'` sends another",
+            "user {}: has not acknowledged the test page for the shift starting {} in schedule {}; run `pd \
+             user test {}` to send another",
             user.name,
             Zone::named_or_utc(&user.time_zone).format_with_zone(test.shift.start),
-            view.name(schedule)
+            view.name(schedule),
+            user_argument(view, user)
         );
         let severity = if test.shift.start <= view.now { PROBLEM } else { WARNING };
         Some(finding(view.reference(user.id), "test_page_unanswered", severity, summary))
@@ -60,7 +63,10 @@ fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + '
 fn team_channel(view: &View<'_>, team: &TeamChannel, channels: &BTreeSet<Channel>) -> Option<Finding> {
     let why = if channels.contains(&team.channel) {
         let failure = team.health.failure.as_ref().filter(|_| !team.health.is_unconfirmed)?;
-        format!("the last post failed: {failure}; correct it, then run `pd channel test '{}'`", team.name)
+        format!(
+            "the last post failed: {failure}; fix the problem, then run `pd channel test {}`",
+            shell_quote(&team.name)
+        )
     } else {
         format!("no provider is configured for {}", team.channel.name())
     };
@@ -82,11 +88,19 @@ fn all_failed(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
         return None;
     }
     let summary = format!(
-        "user {}: the last message failed by every contact method: {first}; correct them, then run `pd user test '{0}'`",
-        user.name
+        "user {}: the last notification failed on every contact method: {first}; fix them, then run `pd \
+         user test {}`",
+        user.name,
+        user_argument(view, user)
     );
     let severity = if is_needed(view, user) { PROBLEM } else { WARNING };
     Some(finding(view.reference(user.id), "contact_methods_fail", severity, summary))
+}
+
+/// The user as a shell argument: the name, unless it is ambiguous or looks like an option.
+fn user_argument(view: &View<'_>, user: &User) -> String {
+    let is_unique = view.state.users.with_name(&user.name).count() == 1;
+    if is_unique && !user.name.starts_with('-') { shell_quote(&user.name) } else { user.id.to_string() }
 }
 
 fn is_needed(view: &View<'_>, user: &User) -> bool {
@@ -101,9 +115,11 @@ fn opted_out(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opti
         usable.partition(|method| method.health.opted_out_at().is_some());
     let labels: Vec<_> = blocked.iter().take(REASONS_MAX).map(|method| &*method.label).collect();
     let summary = format!(
-        "user {}: has texted STOP, so the provider blocks text messages to {}; text START from that telephone, then run `pd user test '{0}'`",
+        "user {}: replied STOP, so the provider is blocking SMS to {}; text START from that phone, then \
+         run `pd user test {}`",
         user.name,
-        labels.join(", ")
+        labels.join(", "),
+        user_argument(view, user)
     );
     let severity = if others.is_empty() && is_needed(view, user) { PROBLEM } else { WARNING };
     (!blocked.is_empty())
@@ -119,22 +135,26 @@ fn unverified(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
         };
         method.health.unverified && channels.contains(&method.channel) && !is_canary()
     });
-    let named = |method: &ContactMethod| format!("{} ({})", method.label, method.channel.log_name());
+    let named = |method: &ContactMethod| match method.channel.log_name() {
+        channel if method.label.eq_ignore_ascii_case(channel) => channel.to_owned(),
+        channel => format!("{} ({channel})", method.label),
+    };
     let names: Vec<String> = methods.take(REASONS_MAX).map(named).collect();
     let summary = format!(
-        "user {}: nobody has confirmed that messages arrive by {}; `pd user test '{0}'` sends a code for `pd user verify`",
+        "user {}: unverified contact methods: {}; run `pd user test {}` to send a code, then `pd user verify`",
         user.name,
-        names.join(", ")
+        names.join(", "),
+        user_argument(view, user)
     );
     (!names.is_empty())
         .then(|| finding(view.reference(user.id), "contact_method_unverified", WARNING, summary))
 }
 
-fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Finding> {
+fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>, rules: &AddressRules) -> Vec<Finding> {
     let found = user.contact_methods.iter().filter_map(|method| {
-        let why = wrong(view, user, method)?;
+        let why = wrong(view, user, method, rules)?;
         let summary = format!(
-            "user {}: nothing can be sent to the contact method {} ({}): {why}",
+            "user {}: cannot send to contact method {} ({}): {why}",
             user.name,
             method.label,
             method.channel.log_name()
@@ -146,10 +166,11 @@ fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Fi
 }
 
 /// Why nothing can be sent there, and what to do.
-fn wrong(view: &View<'_>, user: &User, method: &ContactMethod) -> Option<String> {
+fn wrong(view: &View<'_>, user: &User, method: &ContactMethod, rules: &AddressRules) -> Option<String> {
     let address = view.keyring.open(&user.key, &method.address).ok()?;
-    let refused = check_address(method.channel, &address, method.country_code).err()?;
-    Some(format!("{}; {}", refused.why, refused.cure))
+    let refused = rules.check_new(method.channel, &address, method.country_code).err()?;
+    let user = user_argument(view, user);
+    Some(format!("{}; {}: run `pd user contact set {user} {} ADDRESS`", refused.why, refused.cure, method.id))
 }
 
 fn time_zone(view: &View<'_>, user: &User) -> Option<Finding> {
@@ -157,7 +178,7 @@ fn time_zone(view: &View<'_>, user: &User) -> Option<Finding> {
         return None;
     }
     let summary = format!(
-        "user {}: unknown time zone {}, so times are shown in UTC; give one such as Europe/Berlin",
+        "user {}: unknown time zone {}, so times are shown in UTC; set a valid one, such as Europe/Berlin",
         user.name, user.time_zone
     );
     Some(finding(view.reference(user.id), "time_zone_unknown", WARNING, summary))

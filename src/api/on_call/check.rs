@@ -2,20 +2,22 @@
 
 use std::time::Duration;
 
+use crate::view::analysis_text::{PROBLEM, WARNING};
 use pd_base::zone::Zone;
-use pd_domain::access::Access::Observe;
 use pd_domain::analysis::check::{Finding, FindingKind, Rendered, check as prove, schedules_in_use};
 use pd_domain::schedule::Span;
+use pd_wire::endpoints;
 use pd_wire::rest::analysis as wire;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
 
-use super::schedules::check_cost;
-use super::{addresses, analysis_text, last_resort};
+use super::{addresses, last_resort};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
+use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 use crate::view::View;
+use crate::view::analysis_text;
 
 const WEEKS_DEFAULT: u64 = 4;
 const WEEKS_MAX: u64 = 26;
@@ -23,29 +25,26 @@ const WEEKS_MAX: u64 = 26;
 const FINDINGS_MAX: usize = 2_000;
 const SPANS_MAX: usize = 100;
 
-/// Severities of findings.
-pub(crate) const PROBLEM: &str = "problem";
-pub(crate) const WARNING: &str = "warning";
-
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/check", Observe, check).computes()
+    Routes::default().add(endpoints::CHECK_COVERAGE, check)
 }
 
-async fn check(cx: RequestContext) -> Reply {
+async fn check(cx: RequestContext) -> Reply<One<wire::Check>> {
     let range = range(&cx)?;
     let state = &cx.state;
     let mut rendered = Rendered::new(range);
     for id in schedules_in_use(state) {
-        check_cost(state.schedules.get(&id).map_or(0, |schedule| schedule.cost(range)))?;
+        check_cost(state.render_cost(id, range))?;
         rendered.render(state, id);
         // Let other requests proceed.
         tokio::task::yield_now().await;
     }
     let found = prove(state, &rendered, &cx.deps().settings.channels);
     let view = cx.view()?;
-    let mut unusable = addresses::unusable(&view, &cx.deps().settings.channels);
+    let settings = &cx.deps().settings;
+    let mut unusable = addresses::unusable(&view, &settings.channels, &settings.address_rules);
     unusable.extend(last_resort::only_on_console(&view));
-    unusable.extend(crate::calendars::by_url::unread(&view));
+    unusable.extend(crate::calendars::findings::all(&view));
     unusable.extend(crate::sign_in::sessions::not_joined(&view));
     let count = found.len() + unusable.len();
     let problems = found.iter().filter(|finding| finding.is_problem()).count()
@@ -55,7 +54,7 @@ async fn check(cx: RequestContext) -> Reply {
     findings.extend(unusable);
     findings.sort_by_key(|finding| finding.severity != PROBLEM);
     findings.truncate(FINDINGS_MAX);
-    reply::one(wire::Check {
+    Ok(One(wire::Check {
         ok: problems == 0,
         since: range.start.to_iso(),
         until: range.end.to_iso(),
@@ -67,7 +66,7 @@ async fn check(cx: RequestContext) -> Reply {
         users: state.users.len(),
         more: count - findings.len(),
         findings,
-    })
+    }))
 }
 
 fn range(cx: &RequestContext) -> Result<Span, Error> {
@@ -114,6 +113,7 @@ fn kind(what: &FindingKind) -> &'static str {
         FindingKind::ScheduleGap { .. } => "schedule_gap",
         FindingKind::OverridesRunOut { .. } => "overrides_run_out",
         FindingKind::LayerAbsent { .. } => "layer_absent",
+        FindingKind::ShiftConflict { .. } => "shift_conflict",
         FindingKind::UserUnreachable { .. } => "user_unreachable",
         FindingKind::UserWithoutRule { .. } => "user_without_rule",
         FindingKind::LastResortUnreachable { .. } => "last_resort_unreachable",
@@ -130,6 +130,7 @@ fn subject(view: &View<'_>, what: &FindingKind) -> Option<Reference> {
         }
         FindingKind::ScheduleGap { schedule, .. }
         | FindingKind::OverridesRunOut { schedule, .. }
+        | FindingKind::ShiftConflict { schedule, .. }
         | FindingKind::LayerAbsent { schedule, .. } => view.reference(*schedule),
         FindingKind::UserUnreachable { user, .. } | FindingKind::UserWithoutRule { user, .. } => {
             view.reference(*user)

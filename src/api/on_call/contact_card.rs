@@ -7,36 +7,36 @@ use std::sync::Arc;
 use axum::extract::State as Extract;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, Uri, header};
-use pd_domain::access::Access::Observe;
 use pd_pipeline::keyring::links::{LinkGrant, LinkTarget};
+use pd_wire::endpoints;
 use pd_wire::rest::contact_card::ContactCard;
+use pd_wire::rest::envelope::One;
 
 use crate::rest::auth::authenticate;
 use crate::rest::context::{Api, RequestContext};
 use crate::rest::error::{Error, Reply};
 use crate::rest::links::Links;
 use crate::rest::query::Query;
-use crate::rest::reply;
 use crate::routes::Routes;
 
 /// Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/contact_card", Observe, card)
+    Routes::default().add(endpoints::GET_CONTACT_CARD, card)
 }
 
 /// The card, and a link by which a telephone opens it without a token.
-async fn card(cx: RequestContext) -> Reply {
+async fn card(cx: RequestContext) -> Reply<One<ContactCard>> {
     let deps = cx.deps();
     let grant = LinkGrant::new(deps.clock.now(), cx.state.links_revoked_at, false);
     let signature = deps.keyring.sign_link(LinkTarget::ContactCard, &grant);
     let senders = senders(deps.settings.senders.values().flatten());
-    reply::one(ContactCard {
+    Ok(One(ContactCard {
         url: cx.links.html(format!("contact_card.vcf?s={signature}")),
         vcard: vcard(&senders, &cx.links.html("")),
         senders,
-    })
+    }))
 }
 
 /// `GET /contact_card.vcf`, with a token or a signed link
@@ -49,7 +49,7 @@ pub(crate) async fn file(Extract(api): Extract<Arc<Api>>, uri: Uri, headers: Hea
         !grant.is_revoked(state.links_revoked_at) && grant.ends_at.is_some_and(|at| now < at)
     };
     if !grant.as_ref().is_some_and(is_valid) && authenticate(&state, &headers, now).is_err() {
-        let hint = "this link is not valid any more: `pd user card` creates another one";
+        let hint = "this link is no longer valid; run `pd user card` to create a new one";
         return Error::denied(hint).into_response();
     }
     let links = Links::of(&deps.settings, &uri, &headers);
@@ -90,7 +90,7 @@ fn vcard(senders: &[String], url: &str) -> String {
         });
     }
     line(&format!("URL:{url}"));
-    line("NOTE:Let calls and messages of this contact through at night.");
+    line("NOTE:Allow calls and messages from this contact to bypass Do Not Disturb.");
     line("END:VCARD");
     card
 }

@@ -4,27 +4,22 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use axum::extract::Path;
-use pd_domain::access::Access::Administer;
 use pd_domain::command::Operation;
+use pd_domain::credential::destinations::{needs_verification, verification_subject};
 use pd_domain::id::{ContactMethodId, UserId};
 use pd_domain::user::User;
+use pd_wire::endpoints;
+use pd_wire::rest::contact_method::ContactMethod;
 use pd_wire::rest::contact_method::Verification;
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::One;
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
-use crate::routes::{Routes, SelfService};
+use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
-    let own = SelfService::OwnPath("one's own");
-    Routes::default()
-        .post("/users/{id}/test_messages", Administer, test)
-        .or_self(own)
-        .post("/users/{id}/verifications", Administer, verify)
-        .or_self(own)
+    Routes::default().add(endpoints::SEND_TEST_PAGE, test).add(endpoints::VERIFY_CONTACT_METHOD, verify)
 }
 
 /// Test messages to one user within ten minutes: they cost money, and a telephone that rings all the time is switched off.
@@ -34,7 +29,7 @@ const CODES_MAX: usize = 10;
 
 /// How often something may be done for one user.
 #[derive(Debug)]
-pub(crate) struct Limits {
+struct Limits {
     tests: Limit,
     codes: Limit,
 }
@@ -83,41 +78,45 @@ impl Limit {
 
 /// Sends a test message by each contact method. Answers with the contact methods as they were before, so that the caller
 /// recognises the results.
-async fn test(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn test(mut cx: RequestContext, id: String) -> Reply<Many<ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let view = cx.view()?;
     let before = user.contact_methods.iter().map(|method| view.contact_method(&user, method)).collect();
     send_test(&mut cx, &user).await?;
-    reply::many(before)
+    Ok(Many(before))
 }
 
 async fn send_test(cx: &mut RequestContext, user: &User) -> Result<(), Error> {
-    cx.contact_limits().tests.take(user.id, cx.deps().clock.monotonic())?;
+    cx.shared::<Limits>().tests.take(user.id, cx.deps().clock.monotonic())?;
     cx.submit(Operation::TestContactMethods { user: user.id }, Some(user.id.as_str())).await.map(drop)
 }
 
 /// Confirms the contact method that got this code.
 async fn verify(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(Verification { code })): Body<One<Verification>>,
-) -> Reply {
+    id: String,
+    One(Verification { code }): One<Verification>,
+) -> Reply<One<ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let method = confirm(&mut cx, &user, &code).await?;
     let user = cx.object::<User>(&id)?;
-    let method = user.contact_method(method).ok_or_else(|| Error::not_found("it was removed"))?;
-    reply::one(cx.view()?.contact_method(&user, method))
+    let method =
+        user.contact_method(method).ok_or_else(|| Error::not_found("the contact method was removed"))?;
+    Ok(One(cx.view()?.contact_method(&user, method)))
 }
 
 async fn confirm(cx: &mut RequestContext, user: &User, code: &str) -> Result<ContactMethodId, Error> {
-    cx.contact_limits().codes.take(user.id, cx.deps().clock.monotonic())?;
+    cx.shared::<Limits>().codes.take(user.id, cx.deps().clock.monotonic())?;
     let (keyring, now) = (&cx.deps().keyring, cx.deps().clock.now());
-    let mut unverified = user.contact_methods.iter().filter(|method| method.health.unverified);
-    let fits = unverified
-        .find(|method| keyring.accepts_contact_code(method.id, &method.address.fingerprint, code, now));
+    let mut unverified =
+        user.contact_methods.iter().filter(|method| needs_verification(&cx.state, user, method));
+    let fits = unverified.find(|method| {
+        keyring.accepts_contact_code(method.id, &verification_subject(&cx.state, user, method), code, now)
+    });
     let Some(method) = fits else {
         return Err(Error::invalid(format!(
-            "code: it is wrong, not for {}, older than 12 hours, or was used already; a test sends another one",
+            "code: incorrect, already used, more than 12 hours old, or not issued for {}; send a test page \
+             to get a new one",
             user.name
         )));
     };

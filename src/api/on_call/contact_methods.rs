@@ -2,68 +2,86 @@
 
 use std::sync::Arc;
 
-use axum::extract::Path;
 use pd_channels::{ContactAddress, check_address};
-use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::command::{ContactMethodChange, NewContactMethod, Operation};
 use pd_domain::id::ContactMethodId;
 use pd_domain::privacy::{address_placeholder, placeholder_id};
+use pd_domain::user::DEFAULT_EMAIL_LABEL;
 use pd_domain::user::{Channel, ContactMethod, User};
+use pd_wire::endpoint::Ids;
+use pd_wire::endpoints;
 use pd_wire::rest::contact_method as wire;
 use pd_wire::rest::contact_method::ContactMethodUpdate;
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::One;
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::id_in_path;
-use crate::rest::reply;
-use crate::routes::{Routes, SelfService};
+use crate::routes::Routes;
 
 /// Whoever changes another user's contact methods gets their pages, so only administrators may.
 pub(crate) fn routes() -> Routes {
-    let own = SelfService::OwnPath("one's own");
     Routes::default()
-        .get("/users/{id}/contact_methods", Observe, list)
-        .post("/users/{id}/contact_methods", Administer, create)
-        .or_self(own)
-        .get("/users/{id}/contact_methods/{method_id}", Observe, get)
-        .put("/users/{id}/contact_methods/{method_id}", Administer, update)
-        .or_self(own)
-        .delete("/users/{id}/contact_methods/{method_id}", Administer, delete)
-        .or_self(own)
+        .add(endpoints::LIST_CONTACT_METHODS, list)
+        .add(endpoints::CREATE_CONTACT_METHOD, create)
+        .add(endpoints::GET_CONTACT_METHOD, get)
+        .add(endpoints::UPDATE_CONTACT_METHOD, update)
+        .add(endpoints::DELETE_CONTACT_METHOD, delete)
 }
 
-async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn list(cx: RequestContext, id: String) -> Reply<Many<wire::ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let view = cx.view()?;
-    reply::many(user.contact_methods.iter().map(|method| view.contact_method(&user, method)).collect())
+    Ok(Many(user.contact_methods.iter().map(|method| view.contact_method(&user, method)).collect()))
 }
 
-async fn get(cx: RequestContext, Path((id, method_id)): Path<(String, String)>) -> Reply {
-    reply::one(show(&cx, &id, &method_id)?)
+async fn get(cx: RequestContext, (id, method_id): Ids) -> Reply<One<wire::ContactMethod>> {
+    Ok(One(show(&cx, &id, &method_id)?))
 }
 
 async fn create(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(new)): Body<One<ContactMethodUpdate>>,
-) -> Reply {
+    id: String,
+    One(new): One<ContactMethodUpdate>,
+) -> Reply<One<wire::ContactMethod>> {
     let user = cx.object::<User>(&id)?;
     let method = new_method(&cx, &user, new)?;
+    if let Some(adopted) = default_email_to_adopt(&user, &method) {
+        let change = Box::new(ContactMethodChange {
+            label: Some(method.label),
+            send_short_email: Some(method.send_short_email),
+            ..ContactMethodChange::default()
+        });
+        cx.submit(Operation::UpdateContactMethod { user: user.id, id: adopted, change }, Some(&id)).await?;
+        return Ok(One(show(&cx, &id, adopted.as_str())?));
+    }
     let made = cx
         .submit_new(Operation::CreateContactMethod { user: user.id, method }, Some(&id), "contact method")
         .await?;
-    reply::created(show(&cx, &id, made.as_str())?)
+    Ok(One(show(&cx, &id, made.as_str())?))
 }
 
-pub(crate) fn new_method(
+/// Terraform configurations declare a contact method for the user's own address, which already has one. Relabeling that
+/// one avoids a duplicate that would page twice. It works once, because the label is no longer the default afterward.
+fn default_email_to_adopt(user: &User, new: &NewContactMethod) -> Option<ContactMethodId> {
+    let has_own_label = ![DEFAULT_EMAIL_LABEL, Channel::Email.spec().label].contains(&&*new.label);
+    let default = user.contact_methods.iter().find(|method| {
+        method.channel == Channel::Email
+            && &*method.label == DEFAULT_EMAIL_LABEL
+            && method.address.fingerprint == new.address.fingerprint
+    })?;
+    (new.channel == Channel::Email && has_own_label).then_some(default.id)
+}
+
+pub fn new_method(
     cx: &RequestContext,
     user: &User,
     new: ContactMethodUpdate,
 ) -> Result<Box<NewContactMethod>, Error> {
     let channel = channel(new.kind.as_deref())?;
     let reached = address(channel, new.address.as_deref(), new.country_code)?;
+    check_usable(cx, channel, new.address.as_deref().unwrap_or_default(), new.country_code)?;
     let secret = new.secret.flatten().map(|secret| cx.seal(user, &secret)).transpose()?;
     Ok(Box::new(NewContactMethod {
         channel,
@@ -81,13 +99,13 @@ pub(crate) fn new_method(
 
 async fn update(
     mut cx: RequestContext,
-    Path((id, method_id)): Path<(String, String)>,
-    Body(One(update)): Body<One<ContactMethodUpdate>>,
-) -> Reply {
+    (id, method_id): Ids,
+    One(update): One<ContactMethodUpdate>,
+) -> Reply<One<wire::ContactMethod>> {
     let (user, method) = find(&cx, &id, &method_id)?;
     if update.kind.is_some() && channel(update.kind.as_deref())? != method.channel {
         return Err(Error::invalid(format!(
-            "contact_method.type: a {} cannot change its type; create another contact method",
+            "contact_method.type: cannot be changed from {}; create a new contact method instead",
             method.channel.spec().contact_type
         )));
     }
@@ -95,15 +113,23 @@ async fn update(
     let is_hidden =
         |text: &String| *text.trim() == address_placeholder(&method, &cx.view_open(&user, &method.address));
     let given = update.address.filter(|text| !is_hidden(text));
-    let read = |text: String| address(method.channel, Some(&text), update.country_code);
-    let reached = given.map(read).transpose()?;
-    let country_code = reached.as_ref().and_then(|it| it.country_code).or(update.country_code);
-    let address = reached.map(|it| it.address);
-    let address = match address.filter(|address| *address != cx.view_open(&user, &method.address)) {
-        // Sealing the same address again would look like a change.
-        None => None,
-        Some(address) => Some(cx.seal(&user, &address)?),
-    };
+    let read = |text: &str| address(method.channel, Some(text), update.country_code);
+    let reached = given.as_deref().map(read).transpose()?;
+    // PagerDuty's clients send the two parts separately, so an omitted country code stays. Zero removes it.
+    let country_code = reached.as_ref().and_then(|reached| reached.country_code).or(update.country_code);
+    let country_code = country_code.or(method.country_code).filter(|code| *code != 0);
+    let old_address = cx.view_open(&user, &method.address);
+    // Sealing the same address again would look like a change.
+    let address = reached.map(|reached| reached.address).filter(|address| *address != old_address);
+    if address.is_some() || country_code != method.country_code {
+        let hidden = || Error::invalid("contact_method.country_code: provide `address` as well");
+        match &given {
+            Some(text) => check_usable(&cx, method.channel, text, country_code)?,
+            // The usual error quotes the address, which this caller may not be allowed to see.
+            None => check_usable(&cx, method.channel, &old_address, country_code).map_err(|_| hidden())?,
+        }
+    }
+    let address = address.map(|address| cx.seal(&user, &address)).transpose()?;
     let secret = match update.secret {
         None => None,
         Some(None) => Some(None),
@@ -112,19 +138,19 @@ async fn update(
     let change = Box::new(ContactMethodChange {
         label: update.label.map(Into::into),
         address,
-        country_code: country_code.map(Some),
+        country_code: (country_code != method.country_code).then_some(country_code),
         send_short_email: update.send_short_email,
         secret,
     });
     let ask = Operation::UpdateContactMethod { user: user.id, id: method.id, change };
     cx.submit(ask, Some(&method_id)).await?;
-    reply::one(show(&cx, &id, &method_id)?)
+    Ok(One(show(&cx, &id, &method_id)?))
 }
 
-async fn delete(mut cx: RequestContext, Path((id, method_id)): Path<(String, String)>) -> Reply {
+async fn delete(mut cx: RequestContext, (id, method_id): Ids) -> Reply<()> {
     let (user, method) = find(&cx, &id, &method_id)?;
     cx.submit(Operation::DeleteContactMethod { user: user.id, id: method.id }, Some(&method_id)).await?;
-    reply::no_content()
+    Ok(())
 }
 
 fn find(cx: &RequestContext, user_id: &str, id: &str) -> Result<(Arc<User>, ContactMethod), Error> {
@@ -149,8 +175,20 @@ fn channel(kind: Option<&str>) -> Result<Channel, Error> {
 
 fn address(channel: Channel, text: Option<&str>, country_code: Option<u16>) -> Result<ContactAddress, Error> {
     if text.and_then(placeholder_id).is_some() {
-        return Err(Error::invalid("contact_method.address: this one is hidden: write the address itself"));
+        return Err(Error::invalid(
+            "contact_method.address: this value is redacted; provide the actual address",
+        ));
     }
     check_address(channel, text.unwrap_or(""), country_code)
         .map_err(|error| Error::invalid(format!("contact_method.address: {error}")))
+}
+
+fn check_usable(
+    cx: &RequestContext,
+    channel: Channel,
+    text: &str,
+    country_code: Option<u16>,
+) -> Result<(), Error> {
+    let checked = cx.deps().settings.address_rules.check_new(channel, text, country_code);
+    checked.map(drop).map_err(|error| Error::invalid(format!("contact_method.address: {error}")))
 }

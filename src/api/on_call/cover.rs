@@ -1,55 +1,54 @@
 //! `/cover_requests`: an addition of `pd`.
 
-use axum::extract::Path;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Configure, Observe, Respond};
+use pd_domain::access::Access::Configure;
 use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::cover::{CoverRequest, CoverStatus, Offer};
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::schedule::{Schedule, Span};
+use pd_wire::endpoints;
 use pd_wire::rest::analysis::Period;
 use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::shifts::Effect;
 use pd_wire::rest::shifts::{Cover, CoverCreate};
 
 use super::overrides::remaining_turn;
-use super::schedules::{check_cost, parse_time};
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of, ids_of};
-use crate::rest::reply;
+use crate::rest::ranges::{check_cost, parse_time};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/cover_requests", Observe, list)
-        .computes()
-        .post("/cover_requests", Respond, ask)
-        .computes()
-        .post("/cover_requests/{id}/acceptance", Respond, accept)
-        .computes()
-        .delete("/cover_requests/{id}", Respond, withdraw)
+        .add(endpoints::LIST_COVER_REQUESTS, list)
+        .add(endpoints::REQUEST_COVER, ask)
+        .add(endpoints::ACCEPT_COVER, accept)
+        .add(endpoints::WITHDRAW_COVER, withdraw)
 }
 
 /// The latest first.
-async fn list(cx: RequestContext) -> Reply {
+async fn list(cx: RequestContext) -> Reply<Paged<Cover>> {
     let (found, page) = cx.query.page()?.take_page(cx.state.cover_requests.values().rev());
-    reply::paged(found.into_iter().map(|request| show(&cx, request)).collect::<Result<_, _>>()?, page)
+    Ok(Paged::new(found.into_iter().map(|request| show(&cx, request)).collect::<Result<_, _>>()?, page))
 }
 
 /// With `dry_run`, the answer is the request that would be made.
-async fn ask(mut cx: RequestContext, Body(One(new)): Body<One<CoverCreate>>) -> Reply {
+async fn ask(mut cx: RequestContext, One(new): One<CoverCreate>) -> Reply<One<Cover>> {
     let schedule: ScheduleId = id_of("cover_request.schedule", &new.schedule)?;
     let schedule = cx.object::<Schedule>(schedule.as_str())?;
     let user = new.user.map(|user| id_of("cover_request.user", &user)).transpose()?.or(cx.actor()?.user);
-    let user = user.ok_or_else(|| Error::invalid("cover_request.user: missing; the token is no user's"))?;
+    let user = user.ok_or_else(|| {
+        Error::invalid("cover_request.user: required because the token does not belong to a user")
+    })?;
     require_own(&cx, user)?;
     let shifts = match new.within {
         Some(Period { start, end }) => {
             let time =
                 |text| parse_time(&Zone::named_or_utc(&schedule.time_zone), "cover_request.within", text);
             let span = Span { start: time(&start)?, end: time(&end)? };
-            check_cost(schedule.cost(span)).map(|()| vec![span])?
+            check_cost(cx.state.render_cost(schedule.id, span)).map(|()| vec![span])?
         }
         None => remaining_turn(&cx, &schedule, user, None)?,
     };
@@ -68,41 +67,37 @@ async fn ask(mut cx: RequestContext, Body(One(new)): Body<One<CoverCreate>>) -> 
     } else {
         None
     };
-    reply::created(show(
+    Ok(One(show(
         &cx,
-        &*request.ok_or_else(|| Error::internal("asking for cover returned an unexpected result"))?,
-    )?)
+        &*request.ok_or_else(|| Error::internal("creating a cover request returned an unexpected result"))?,
+    )?))
 }
 
-async fn accept(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn accept(mut cx: RequestContext, id: String) -> Reply<One<Effect>> {
     let number = find(&cx, &id)?.number;
-    reply::one(cx.change_shifts(Operation::AcceptCover { number }).await?.0)
+    Ok(One(cx.change_shifts(Operation::AcceptCover { number }).await?.0))
 }
 
-async fn withdraw(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn withdraw(mut cx: RequestContext, id: String) -> Reply<One<Cover>> {
     let request = find(&cx, &id)?;
     let number = require_own(&cx, request.offer.user).map(|()| request.number)?;
     cx.submit(Operation::WithdrawCover { number }, Some(&id)).await?;
-    reply::one(show(&cx, find(&cx, &id)?)?)
+    Ok(One(show(&cx, find(&cx, &id)?)?))
 }
 
 fn require_own(cx: &RequestContext, whose: UserId) -> Result<(), Error> {
     if cx.access() >= Configure || cx.token.user == Some(whose) {
         return Ok(());
     }
-    Err(Error::denied("only managers ask for cover of other users' shifts, and withdraw their requests"))
+    Err(Error::denied("only managers can create or withdraw cover requests for other users"))
 }
 
 fn find<'a>(cx: &'a RequestContext, id: &str) -> Result<&'a CoverRequest, Error> {
-    let number: u32 = id_in_path("request for cover", id)?;
-    cx.state
-        .cover_requests
-        .get(&number)
-        .map(|it| &**it)
-        .ok_or_else(|| Error::unknown_id("request for cover", id))
+    let number: u32 = id_in_path("cover request", id)?;
+    cx.state.cover_requests.get(&number).map(|it| &**it).ok_or_else(|| Error::unknown_id("cover request", id))
 }
 
-fn show(cx: &RequestContext, request: &CoverRequest) -> Result<Cover, Error> {
+pub(super) fn show(cx: &RequestContext, request: &CoverRequest) -> Result<Cover, Error> {
     let (view, offer) = (cx.view()?, &request.offer);
     let zone = cx
         .state

@@ -1,10 +1,10 @@
 //! Tries a command on a copy of the state, and says what it does to shifts.
 
-use pd_base::zone::Zone;
 use pd_domain::command::{Command, Operation};
 use pd_domain::incidents::decide::dry_run_command;
 use pd_domain::incidents::moved_shifts::{long_stretches, moved_shifts};
 use pd_domain::incidents::state::State;
+use pd_domain::schedule::absence::merge_spans;
 use pd_wire::rest::shifts::Effect;
 
 use crate::as_code::shift_changes;
@@ -33,11 +33,14 @@ impl RequestContext {
         for (id, moves) in moved_shifts(before, &after, now) {
             let Some(schedule) = after.schedules.get(&id) else { continue };
             effect.moves.extend(shift_changes(before, &after, schedule, &moves));
-            let zone = Zone::named_or_utc(&schedule.time_zone);
+            let zone = self.reader_zone(schedule)?;
+            let changed = merge_spans(moves.iter().map(|moved| moved.span).collect());
+            effect.warnings.extend(self.conflict_warnings(&after, schedule, &changed)?);
             for (user, span) in long_stretches(before, &after, id, &moves) {
                 let Some(user) = after.users.get(&user) else { continue };
                 effect.warnings.push(format!(
-                    "{} is on call for {} on {} days in a row, from {} to {}: `pd cover ask` offers a part of that to the team",
+                    "{} is on call for {} for {} days in a row, from {} to {}; use `pd cover ask` to \
+                     request cover for part of it",
                     user.name,
                     schedule.name,
                     (span.end.since(span.start).as_secs() - 3600).div_ceil(86_400),
@@ -46,6 +49,7 @@ impl RequestContext {
                 ));
             }
         }
+        effect.warnings.extend(self.ineffective_time_off(&after)?);
         Ok((effect, after))
     }
 }

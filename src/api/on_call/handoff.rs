@@ -1,32 +1,27 @@
 //! `/handoffs/{schedule_id}`: what the next user is told. An addition of `pd`.
 
-use axum::extract::Path;
+use crate::view::View;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Observe, Respond};
 use pd_domain::command::Operation;
 use pd_domain::handoff::{open_incidents, standing};
 use pd_domain::schedule::Schedule;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
+use pd_wire::rest::shifts::HandoffNoteUpdate;
 use pd_wire::rest::shifts::{HandedIncident, Handoff, HandoffNote};
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Reply;
-use crate::rest::reply;
 use crate::routes::Routes;
 
 const INCIDENTS_MAX: usize = 100;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default()
-        .get("/handoffs/{schedule_id}", Observe, get)
-        .computes()
-        .put("/handoffs/{schedule_id}", Respond, leave_note)
-        .computes()
+    Routes::default().add(endpoints::GET_HANDOFF, get).add(endpoints::SET_HANDOFF_NOTE, leave_note)
 }
 
-async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn get(cx: RequestContext, id: String) -> Reply<One<Handoff>> {
     let (schedule, view) = (cx.object::<Schedule>(&id)?, cx.view()?);
     let (zone, mut open) = (Zone::named_or_utc(&schedule.time_zone), open_incidents(&cx.state, schedule.id));
     let incidents = open.by_ref().take(INCIDENTS_MAX).map(|incident| HandedIncident {
@@ -34,21 +29,25 @@ async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
         standing: standing(incident, |at| zone.format_with_zone(at)),
     });
     let incidents = incidents.collect();
-    let note = cx.state.handoff_notes.get(&schedule.id).map(|note| HandoffNote {
-        text: note.text.to_string(),
-        by: view.reference(note.by),
-        written_at: note.written_at.to_iso(),
-        passed_on_at: note.passed_on_at.map(Timestamp::to_iso),
-    });
-    reply::one(Handoff { schedule: view.reference(schedule.id), note, incidents, more: open.count() })
+    let note = cx.state.handoff_notes.get(&schedule.id).map(|note| show_note(&view, note));
+    Ok(One(Handoff { schedule: view.reference(schedule.id), note, incidents, more: open.count() }))
 }
 
 async fn leave_note(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(note)): Body<One<HandoffNote>>,
-) -> Reply {
+    id: String,
+    One(note): One<HandoffNoteUpdate>,
+) -> Reply<One<Handoff>> {
     let schedule = cx.object::<Schedule>(&id)?.id;
     cx.submit(Operation::LeaveHandoffNote { schedule, text: note.text.into() }, Some(&id)).await?;
-    get(cx, Path(id)).await
+    get(cx, id).await
+}
+
+pub(super) fn show_note(view: &View<'_>, note: &pd_domain::handoff::HandoffNote) -> HandoffNote {
+    HandoffNote {
+        text: note.text.to_string(),
+        by: view.reference(note.by),
+        written_at: note.written_at.to_iso(),
+        passed_on_at: note.passed_on_at.map(Timestamp::to_iso),
+    }
 }

@@ -1,31 +1,29 @@
 //! `/last_resort`: who is paged when an escalation reaches nobody else. An addition of `pd`.
 
-use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
+use pd_wire::endpoints;
 use pd_wire::rest::analysis::Finding;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::user::{LastResort, LastResortUpdate};
 
-use super::check::WARNING;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::id_of;
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
+use crate::view::analysis_text::WARNING;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/last_resort", Observe, show).put("/last_resort", Administer, choose)
+    Routes::default().add(endpoints::GET_LAST_RESORT, show).add(endpoints::SET_LAST_RESORT, choose)
 }
 
-async fn show(cx: RequestContext) -> Reply {
+async fn show(cx: RequestContext) -> Reply<One<LastResort>> {
     let user = cx.state.last_resort().ok_or_else(Error::unauthenticated)?;
-    reply::one(LastResort { user: cx.view()?.reference(user) })
+    Ok(One(LastResort { user: cx.view()?.reference(user) }))
 }
 
-async fn choose(mut cx: RequestContext, Body(One(update)): Body<One<LastResortUpdate>>) -> Reply {
+async fn choose(mut cx: RequestContext, One(update): One<LastResortUpdate>) -> Reply<One<LastResort>> {
     let user = id_of("last_resort.user", &update.user)?;
     cx.submit(Operation::ChooseLastResort { user }, None).await?;
     show(cx).await
@@ -43,13 +41,13 @@ pub(super) fn only_on_console(view: &View<'_>) -> Option<Finding> {
     let pages_user = |policy| view.state.policies.referrers(user.id).any(|it| it.id == policy);
     let own_incidents = match own_service.is_some_and(|service| pages_user(service.escalation_policy)) {
         true => {
-            ", and give the service `pd`, which has the server's own incidents, your team's escalation policy"
+            ", and assign your team's escalation policy to the `pd` service, which receives the server's own incidents"
         }
         false => "",
     };
     let summary = format!(
-        "the last resort, {}, has only the server's console, which reaches nobody at night: choose another with \
-             `pd user last-resort USER`{own_incidents}",
+        "the last resort, {}, can only be notified on the server console, which will not wake anyone; \
+         choose someone else with `pd user last-resort USER`{own_incidents}",
         user.name
     );
     Some(Finding::at_all_times(WARNING, "last_resort_on_console", summary, view.reference(user.id)))

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use axum::extract::Path;
-use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::command::{NotificationRuleFields, Operation};
 use pd_domain::id::{NotificationRuleId, UserId};
 use pd_domain::user::{NotificationRule, Occasion, Urgency, User};
+use pd_wire::endpoint::Ids;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::{Named, One};
 use pd_wire::rest::notification_rule as wire;
 use pd_wire::rest::notification_rule::{HandoffType, NewStatus};
@@ -15,40 +16,29 @@ use pd_wire::rest::reference::ReferenceInput;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of, minutes, urgency_of};
-use crate::rest::reply;
-use crate::routes::{Routes, SelfService};
+use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
-    routes_of::<wire::NotificationRule>(
-        "/users/{id}/notification_rules",
-        "/users/{id}/notification_rules/{rule_id}",
-    )
-    .merge(routes_of::<wire::HandoffRule>(
-        "/users/{id}/oncall_handoff_notification_rules",
-        "/users/{id}/oncall_handoff_notification_rules/{rule_id}",
-    ))
-    .merge(routes_of::<wire::StatusRule>(
-        "/users/{id}/status_change_notification_rules",
-        "/users/{id}/status_change_notification_rules/{rule_id}",
-    ))
-}
-
-fn routes_of<T: RuleList>(all: &'static str, one: &'static str) -> Routes {
-    let own = SelfService::OwnPath("one's own");
     Routes::default()
-        .get(all, Observe, list::<T>)
-        .post(all, Administer, create::<T>)
-        .or_self(own)
-        .get(one, Observe, get::<T>)
-        .put(one, Administer, update::<T>)
-        .or_self(own)
-        .delete(one, Administer, delete::<T>)
-        .or_self(own)
+        .add(endpoints::LIST_NOTIFICATION_RULES, list::<wire::NotificationRule>)
+        .add(endpoints::CREATE_NOTIFICATION_RULE, create::<wire::NotificationRule>)
+        .add(endpoints::GET_NOTIFICATION_RULE, get::<wire::NotificationRule>)
+        .add(endpoints::UPDATE_NOTIFICATION_RULE, update::<wire::NotificationRule>)
+        .add(endpoints::DELETE_NOTIFICATION_RULE, delete::<wire::NotificationRule>)
+        .add(endpoints::LIST_HANDOFF_RULES, list::<wire::HandoffRule>)
+        .add(endpoints::CREATE_HANDOFF_RULE, create::<wire::HandoffRule>)
+        .add(endpoints::GET_HANDOFF_RULE, get::<wire::HandoffRule>)
+        .add(endpoints::UPDATE_HANDOFF_RULE, update::<wire::HandoffRule>)
+        .add(endpoints::DELETE_HANDOFF_RULE, delete::<wire::HandoffRule>)
+        .add(endpoints::LIST_STATUS_RULES, list::<wire::StatusRule>)
+        .add(endpoints::CREATE_STATUS_RULE, create::<wire::StatusRule>)
+        .add(endpoints::GET_STATUS_RULE, get::<wire::StatusRule>)
+        .add(endpoints::UPDATE_STATUS_RULE, update::<wire::StatusRule>)
+        .add(endpoints::DELETE_STATUS_RULE, delete::<wire::StatusRule>)
 }
 
 /// A rule as one of the lists shows it.
@@ -82,7 +72,7 @@ impl RuleList for wire::NotificationRule {
     fn change(update: Self::Update) -> Result<Change, Error> {
         if let Some(kind) = update.kind.filter(|kind| !kind.starts_with("assignment_notification_rule")) {
             return Err(Error::invalid(format!(
-                "notification_rule.type: `{kind}` is not assignment_notification_rule"
+                "notification_rule.type: expected `assignment_notification_rule`, got `{kind}`"
             )));
         }
         let (urgency, delay) = (update.urgency.map(urgency_of), update.start_delay_in_minutes.map(minutes));
@@ -131,7 +121,7 @@ impl RuleList for wire::StatusRule {
     }
 }
 
-async fn list<T: RuleList>(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn list<T: RuleList>(cx: RequestContext, id: String) -> Reply<Many<T>> {
     let user = cx.object::<User>(&id)?;
     let urgency = match cx.query.get("urgency") {
         None | Some("all") => None,
@@ -144,41 +134,37 @@ async fn list<T: RuleList>(cx: RequestContext, Path(id): Path<String>) -> Reply 
     let view = cx.view()?;
     let rules =
         user.notification_rules.iter().filter(|it| urgency.is_none_or(|urgency| urgency == it.urgency));
-    reply::many(rules.filter_map(|rule| T::show(&view, &user, rule)).collect())
+    Ok(Many(rules.filter_map(|rule| T::show(&view, &user, rule)).collect()))
 }
 
-async fn get<T: RuleList>(cx: RequestContext, Path((id, rule_id)): Path<(String, String)>) -> Reply {
-    reply::one(find::<T>(&cx, &id, &rule_id)?.shown)
+async fn get<T: RuleList>(cx: RequestContext, (id, rule_id): Ids) -> Reply<One<T>> {
+    Ok(One(find::<T>(&cx, &id, &rule_id)?.shown))
 }
 
-async fn create<T: RuleList>(
-    mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(new)): Body<One<T::Update>>,
-) -> Reply {
+async fn create<T: RuleList>(mut cx: RequestContext, id: String, One(new): One<T::Update>) -> Reply<One<T>> {
     let user = cx.object::<User>(&id)?.id;
     let rule = fields::<T>(new, None)?;
     let made = cx
         .submit_new(Operation::CreateNotificationRule { user, rule }, Some(&id), "notification rule")
         .await?;
-    reply::created(find::<T>(&cx, &id, made.as_str())?.shown)
+    Ok(One(find::<T>(&cx, &id, made.as_str())?.shown))
 }
 
 async fn update<T: RuleList>(
     mut cx: RequestContext,
-    Path((id, rule_id)): Path<(String, String)>,
-    Body(One(update)): Body<One<T::Update>>,
-) -> Reply {
+    (id, rule_id): Ids,
+    One(update): One<T::Update>,
+) -> Reply<One<T>> {
     let Found { user, rule: present, .. } = find::<T>(&cx, &id, &rule_id)?;
     let rule = fields::<T>(update, Some(&present))?;
     cx.submit(Operation::UpdateNotificationRule { user, id: present.id, rule }, Some(&rule_id)).await?;
-    reply::one(find::<T>(&cx, &id, &rule_id)?.shown)
+    Ok(One(find::<T>(&cx, &id, &rule_id)?.shown))
 }
 
-async fn delete<T: RuleList>(mut cx: RequestContext, Path((id, rule_id)): Path<(String, String)>) -> Reply {
+async fn delete<T: RuleList>(mut cx: RequestContext, (id, rule_id): Ids) -> Reply<()> {
     let Found { user, rule, .. } = find::<T>(&cx, &id, &rule_id)?;
     cx.submit(Operation::DeleteNotificationRule { user, id: rule.id }, Some(&rule_id)).await?;
-    reply::no_content()
+    Ok(())
 }
 
 struct Found<T> {

@@ -1,50 +1,58 @@
 //! `/users/{id}/offboarding`: hands a user's duties over, and deletes the user. An addition of `pd`.
 
-use axum::extract::Path;
+use std::collections::BTreeSet;
+
 use pd_base::zone::Zone;
-use pd_domain::access::Access::Administer;
+use pd_domain::analysis::reachability::reachability;
 use pd_domain::command::Operation;
+use pd_domain::credential::revocation::Revocation;
 use pd_domain::id::UserId;
 use pd_domain::offboarding::{Duty, duties, propose};
+use pd_domain::user::Urgency;
 use pd_domain::user::User;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::shifts::{self as wire, Offboarding, OffboardingRequest};
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::id_of;
-use crate::rest::reply;
 use crate::routes::Routes;
+use crate::sign_in::revocation;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/users/{id}/offboarding", Administer, offboard).computes()
+    Routes::default().add(endpoints::OFFBOARD_USER, offboard)
 }
 
 /// With `dry_run`, the answer is the plan.
 async fn offboard(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(wanted)): Body<One<OffboardingRequest>>,
-) -> Reply {
+    id: String,
+    One(wanted): One<OffboardingRequest>,
+) -> Reply<One<Offboarding>> {
     let (user, now) = (cx.object::<User>(&id)?, cx.deps().clock.now());
     let (view, all) = (cx.view()?, duties(&cx.state, user.id, now));
     let mut shown: Vec<_> = all.iter().map(|duty| describe(&view, *duty)).collect();
     if let Some(id) = wanted.successors.keys().find(|id| shown.iter().all(|duty| duty.id != **id)) {
         return Err(Error::conflict(format!(
-            "{id} is no duty of {}, or not any more: look at them again",
+            "{id} is not currently assigned to {}; review the list again",
             user.name
         )));
     }
     let heir: Option<UserId> = wanted.to.as_ref().map(|user| id_of("offboarding.to", user)).transpose()?;
-    let (proposed, mut successors) = (propose(&cx.state, user.id, cx.actor()?.user, now), Vec::new());
+    let channels = &cx.deps().settings.channels;
+    let (proposed, mut successors) =
+        (propose(&cx.state, user.id, cx.actor()?.user, channels, now), Vec::new());
     for (duty, shown) in all.into_iter().zip(&mut shown) {
         let needs_one = duty.needs_successor(&cx.state, user.id, now);
         let successor = match wanted.successors.get(&shown.id) {
             Some(named) => named.as_ref().map(|user| id_of("offboarding.successors", user)).transpose()?,
             None if wanted.complete => {
-                return Err(Error::conflict(format!("{} is new: look at the duties again", shown.summary)));
+                return Err(Error::conflict(format!(
+                    "{} was recently assigned to this user; review the list again",
+                    shown.summary
+                )));
             }
             None => heir.filter(|heir| !duty.has(&cx.state, *heir)).or(proposed.filter(|_| needs_one)),
         };
@@ -52,9 +60,20 @@ async fn offboard(
         shown.otherwise.take_if(|_| needs_one);
         successors.push((duty, successor));
     }
-    let ends = ends(&view, user.id);
-    let (effect, _) = cx.change_shifts(Operation::Offboard { user: user.id, successors }).await?;
-    reply::one(Offboarding { duties: shown, ends, effect })
+    let credentials = revocation::describe(&view, &Revocation::for_offboarding(&cx.state, &user, now));
+    let mut ends = credentials.revoked;
+    ends.extend(cx.state.teams.referrers(user.id).map(|team| format!("membership in team {}", team.name)));
+    ends.push("their notification links and SSO sign-in".to_owned());
+    let unreachable = BTreeSet::from_iter(successors.iter().filter_map(|(_, successor)| *successor))
+        .into_iter()
+        .filter_map(|id| cx.state.users.get(&id))
+        .filter(|successor| !reachability(successor, Urgency::High, channels).is_reachable());
+    let warnings = Vec::from_iter(unreachable.map(|successor| {
+        format!("no high-urgency page can reach {}; run `pd check` for details", successor.name)
+    }));
+    let (mut effect, _) = cx.change_shifts(Operation::Offboard { user: user.id, successors }).await?;
+    effect.warnings.extend(warnings);
+    Ok(One(Offboarding { duties: shown, ends, kept: credentials.kept, effect }))
 }
 
 fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
@@ -66,8 +85,8 @@ fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
                 state.schedules.get(&schedule).and_then(|it| it.layer(id)).map_or("", |layer| &layer.name);
             (
                 id.to_string(),
-                format!("the turns in {}, layer {layer}", view.name(schedule)),
-                "the others move up",
+                format!("shifts in {}, layer {layer}", view.name(schedule)),
+                "the rotation continues without them",
             )
         }
         Duty::Override(schedule, id) => {
@@ -81,7 +100,7 @@ fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
             (
                 id.to_string(),
                 format!("the override in {} {}", view.name(schedule), when.unwrap_or_default()),
-                "back to whose turn it is",
+                "reverts to the regular rotation",
             )
         }
         Duty::Level(policy, id) => {
@@ -90,7 +109,7 @@ fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
             (
                 id.to_string(),
                 format!("level {} of {}", index.unwrap_or(0) + 1, view.name(policy)),
-                "the others of that level",
+                "the remaining targets at that level",
             )
         }
         Duty::Incident(number) => {
@@ -98,23 +117,17 @@ fn describe(view: &View<'_>, duty: Duty) -> wire::Duty {
             (
                 number.to_string(),
                 format!("incident #{number} {title}"),
-                "its other assignees, or else its policy pages again",
+                "the other assignees (if there are none, escalation restarts)",
+            )
+        }
+        Duty::Lead(number) => {
+            let title = state.incidents.get(&number).map_or("", |incident| &incident.title);
+            (
+                format!("lead-{number}"),
+                format!("the lead of incident #{number} {title}"),
+                "the incident has no lead",
             )
         }
     };
     wire::Duty { id, summary, successor: None, otherwise: Some(otherwise.to_owned()) }
-}
-
-fn ends(view: &View<'_>, user: UserId) -> Vec<String> {
-    let tokens = view.state.tokens.referrers(user).map(|token| match token.session {
-        Some(_) => format!("the session in {}", token.label),
-        None => format!("the token `{}`", token.label),
-    });
-    let feeds = view.state.feeds.referrers(user).map(|feed| format!("the calendar feed {}", feed.id));
-    let teams = view.state.teams.referrers(user).map(|team| format!("the membership in {}", team.name));
-    tokens
-        .chain(feeds)
-        .chain(teams)
-        .chain(["their links to answer, to cover and to sign in".to_owned()])
-        .collect()
 }

@@ -4,14 +4,15 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
-use pd_domain::access::Access::Observe;
 use pd_domain::incidents::oncall::{OnCallQuery, ShiftCache, iter_on_call};
 use pd_domain::schedule::Span;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::oncall::Oncall;
 
-use super::schedules::{check_cost, check_length};
 use crate::rest::context::RequestContext;
 use crate::rest::error::Reply;
-use crate::rest::reply;
+use crate::rest::ranges::{check_cost, check_length};
 use crate::routes::Routes;
 
 /// Many schedules are rendered here, but only the final one of each, so a higher cost is allowed.
@@ -23,7 +24,7 @@ const CACHED_SHIFTS_MAX: usize = 50_000;
 
 /// The shifts rendered for the latest requests: without them each page would cost as much as the whole list.
 #[derive(Debug, Default)]
-pub(crate) struct OnCallCache(Mutex<VecDeque<CacheEntry>>);
+struct OnCallCache(Mutex<VecDeque<CacheEntry>>);
 
 #[derive(Debug, Default)]
 struct CacheEntry {
@@ -49,28 +50,28 @@ impl OnCallCache {
 }
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/oncalls", Observe, list).computes()
+    Routes::default().add(endpoints::LIST_ONCALLS, list)
 }
 
 /// By policy, level and start. A user who is a direct target is always on call.
-async fn list(cx: RequestContext) -> Reply {
+async fn list(cx: RequestContext) -> Reply<Paged<Oncall>> {
     let now = cx.deps().clock.now();
     let since = cx.query.time("since")?.unwrap_or(now);
     let until = cx.query.time("until")?.unwrap_or(since.max(now));
     let range = Span { start: since, end: until };
     check_length(range)?;
     let wanted = OnCallQuery {
-        users: cx.query.parse_all("user_ids", "the id of a user")?,
-        policies: cx.query.parse_all("escalation_policy_ids", "the id of an escalation policy")?,
-        schedules: cx.query.parse_all("schedule_ids", "the id of a schedule")?,
+        users: cx.query.parse_all("user_ids", "a user ID")?,
+        policies: cx.query.parse_all("escalation_policy_ids", "an escalation policy ID")?,
+        schedules: cx.query.parse_all("schedule_ids", "a schedule ID")?,
         range,
         first_only: cx.query.flag("earliest")?,
     };
-    let mut kept = cx.oncall_cache().take(wanted.range);
+    let mut kept = cx.shared::<OnCallCache>().take(wanted.range);
     if !(kept.affordable && kept.rendered.covers(&cx.state, wanted.range)) {
-        let asked = cx.state.schedules.values();
-        let asked = asked.filter(|it| wanted.schedules.is_empty() || wanted.schedules.contains(&it.id));
-        check_cost(asked.map(|schedule| schedule.cost(wanted.range) / COST_DIVISOR).sum())?;
+        let asked = cx.state.schedules_since(since);
+        let asked = asked.filter(|id| wanted.schedules.is_empty() || wanted.schedules.contains(id));
+        check_cost(asked.map(|id| cx.state.render_cost(id, wanted.range) / COST_DIVISOR).sum())?;
         kept.affordable = wanted.schedules.is_empty();
     }
     let zone = cx.query.zone()?;
@@ -79,7 +80,7 @@ async fn list(cx: RequestContext) -> Reply {
     let skip = Cell::new(ask.offset as usize);
     let rest = iter_on_call(&cx.state, &wanted, &mut kept.rendered, &skip);
     let (found, page) = ask.take_page_of_rest(rest, || ask.offset as usize - skip.get());
-    cx.oncall_cache().keep(kept);
+    cx.shared::<OnCallCache>().keep(kept);
     let view = cx.view()?;
-    reply::paged(found.iter().map(|serving| view.oncall(serving, zone.as_ref())).collect(), page)
+    Ok(Paged::new(found.iter().map(|serving| view.oncall(serving, zone.as_ref())).collect(), page))
 }

@@ -2,27 +2,28 @@
 
 use std::time::Duration;
 
-use axum::extract::Path;
-use http::StatusCode;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Configure, Observe, Respond};
+use pd_domain::access::Access::Configure;
 use pd_domain::command::Operation;
 use pd_domain::id::{OverrideId, UserId};
 use pd_domain::schedule::changes::NewOverride;
 use pd_domain::schedule::{Schedule, Span, clip};
 use pd_domain::user::User;
+use pd_wire::endpoint::Ids;
+use pd_wire::endpoints;
 use pd_wire::rest::analysis::Period;
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::schedule as wire;
-use pd_wire::rest::schedule::{OverrideCreate, OverrideOutcome, OverridesCreate};
+use pd_wire::rest::schedule::{OverrideCreate, OverrideOutcome, OverridesCreate, OverridesCreated};
+use pd_wire::rest::shifts::Effect;
 
-use super::schedules::{check_cost, check_range, is_instant, parse_time};
-use crate::rest::body::Body;
+use super::schedules::{check_range, is_instant};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of};
-use crate::rest::reply;
+use crate::rest::ranges::{check_cost, parse_time};
 use crate::routes::Routes;
 
 /// Maximum number of overrides in one request.
@@ -32,20 +33,21 @@ pub(crate) const TURN_WITHIN: Duration = Duration::from_hours(90 * 24);
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/schedules/{id}/overrides", Observe, list)
-        .post("/schedules/{id}/overrides", Respond, create)
-        // Additions of `pd`.
-        .post("/schedules/{id}/swaps", Respond, swap)
-        .get("/schedules/{id}/turn", Observe, turn)
-        .computes()
-        .delete("/schedules/{id}/overrides/{override_id}", Respond, delete)
+        .add(endpoints::LIST_OVERRIDES, list)
+        .add(endpoints::CREATE_OVERRIDES, create)
+        .add(endpoints::SWAP_SHIFTS, swap)
+        .add(endpoints::PREVIEW_OVERRIDES, preview)
+        .add(endpoints::GET_NEXT_SHIFT, turn)
+        .add(endpoints::DELETE_OVERRIDE, delete)
 }
 
 /// Those in the range, which is required; they are cut to it unless `overflow`.
-async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn list(cx: RequestContext, id: String) -> Reply<Many<wire::Override>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let needed = |name: &str| {
-        cx.query.time(name)?.ok_or_else(|| Error::invalid(format!("{name}: missing, give since and until")))
+        cx.query
+            .time(name)?
+            .ok_or_else(|| Error::invalid(format!("{name}: missing; both `since` and `until` are required")))
     };
     let range = check_range(Span { start: needed("since")?, end: needed("until")? })?;
     let overflow = cx.query.flag("overflow")? || is_instant(range);
@@ -64,33 +66,38 @@ async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
         })
         .collect();
     found.sort_by_key(|(entry, _)| (entry.start, entry.id));
-    reply::many(found.into_iter().map(|(entry, span)| view.override_entry(entry, span, &zone)).collect())
+    Ok(Many(found.into_iter().map(|(entry, span)| view.override_entry(entry, span, &zone)).collect()))
 }
 
 /// Creates one, or several.
-async fn create(mut cx: RequestContext, Path(id): Path<String>, Body(new): Body<OverridesCreate>) -> Reply {
+async fn create(mut cx: RequestContext, id: String, new: OverridesCreate) -> Reply<wire::OverridesCreated> {
     let schedule = cx.object::<Schedule>(&id)?;
     match new {
         OverridesCreate { one: Some(new), many: None } => {
-            reply::created(create_one(&mut cx, &schedule, "override", &new).await?)
+            let created = create_one(&mut cx, &schedule, "override", &new).await?;
+            Ok(OverridesCreated::One(Box::new(One(created))))
         }
         OverridesCreate { one: None, many: Some(new) } => create_many(cx, &schedule, &new).await,
         OverridesCreate { .. } => {
-            Err(Error::invalid("the body: give either `override` or a list of `overrides`"))
+            Err(Error::invalid("request body: expected either `override` or a list of `overrides`"))
         }
     }
 }
 
 /// Each override succeeds or fails by itself, as in PagerDuty.
-async fn create_many(mut cx: RequestContext, schedule: &Schedule, new: &[OverrideCreate]) -> Reply {
+async fn create_many(
+    mut cx: RequestContext,
+    schedule: &Schedule,
+    new: &[OverrideCreate],
+) -> Reply<OverridesCreated> {
     if new.len() > OVERRIDES_MAX {
         let given = new.len();
         return Err(Error::invalid(format!(
-            "overrides: {given} at once, at most {OVERRIDES_MAX} are allowed"
+            "overrides: got {given}, but at most {OVERRIDES_MAX} are allowed per request"
         )));
     }
     if cx.has_idempotency_key() && new.len() > 1 {
-        return Err(Error::invalid("Idempotency-Key: one key stands for one override, not for several"));
+        return Err(Error::invalid("Idempotency-Key: cannot be used when creating multiple overrides"));
     }
     let mut outcomes = Vec::with_capacity(new.len());
     for (index, new) in new.iter().enumerate() {
@@ -102,7 +109,7 @@ async fn create_many(mut cx: RequestContext, schedule: &Schedule, new: &[Overrid
             Err(error) => return Err(error),
         });
     }
-    Ok(reply::json(StatusCode::CREATED, &outcomes))
+    Ok(OverridesCreated::Many(outcomes))
 }
 
 async fn create_one(
@@ -126,19 +133,14 @@ async fn create_one(
 }
 
 /// 204; one that has begun is ended: 200 with the shortened override
-async fn delete(mut cx: RequestContext, Path((id, entry)): Path<(String, String)>) -> Reply {
+async fn delete(mut cx: RequestContext, (id, entry): Ids) -> Reply<Option<One<wire::Override>>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let key: OverrideId = id_in_path("override", &entry)?;
     cx.submit(Operation::DeleteOverride { schedule: schedule.id, id: key }, Some(&entry)).await?;
     let schedule = cx.object::<Schedule>(&id)?;
     let zone = Zone::named_or_utc(&schedule.time_zone);
-    match schedule.overrides.iter().find(|entry| entry.id == key) {
-        None => reply::no_content(),
-        Some(left) => {
-            let shown = cx.view()?.override_entry(left, Span { start: left.start, end: left.end }, &zone);
-            Ok(reply::json(StatusCode::OK, &One(shown)))
-        }
-    }
+    let Some(left) = schedule.overrides.iter().find(|entry| entry.id == key) else { return Ok(None) };
+    Ok(Some(One(cx.view()?.override_entry(left, Span { start: left.start, end: left.end }, &zone))))
 }
 
 fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, Error> {
@@ -150,30 +152,45 @@ fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, E
 }
 
 /// Creates all overrides, or none.
-async fn swap(mut cx: RequestContext, Path(id): Path<String>, Body(new): Body<OverridesCreate>) -> Reply {
+async fn swap(mut cx: RequestContext, id: String, new: OverridesCreate) -> Reply<()> {
+    let operation = swap_operation(&*cx.object::<Schedule>(&id)?, new)?;
+    cx.submit(operation, None).await?;
+    Ok(())
+}
+
+/// The effect of one `override`, or of swapping shifts with several `overrides`.
+async fn preview(cx: RequestContext, id: String, new: OverridesCreate) -> Reply<One<Effect>> {
     let schedule = cx.object::<Schedule>(&id)?;
+    let operation = match &new.one {
+        Some(one) => {
+            let new = parse(&Zone::named_or_utc(&schedule.time_zone), "override", one)?;
+            Operation::CreateOverride { schedule: schedule.id, new }
+        }
+        None => swap_operation(&schedule, new)?,
+    };
+    Ok(One(cx.try_out(operation)?.0))
+}
+
+fn swap_operation(schedule: &Schedule, new: OverridesCreate) -> Result<Operation, Error> {
     let Some(all) = new.many.filter(|all| (2..=OVERRIDES_MAX).contains(&all.len())) else {
-        return Err(Error::invalid(format!("overrides: expected 2 to {OVERRIDES_MAX}")));
+        return Err(Error::invalid(format!("overrides: expected 2 to {OVERRIDES_MAX} items")));
     };
     let (zone, schedule) = (Zone::named_or_utc(&schedule.time_zone), schedule.id);
     let all = all.iter().enumerate().map(|(index, new)| parse(&zone, &format!("overrides[{index}]"), new));
-    let operation = match all.collect::<Result<Vec<_>, _>>()?.try_into() {
+    Ok(match all.collect::<Result<Vec<_>, _>>()?.try_into() {
         Ok(overrides) => Operation::SwapShifts { schedule, overrides },
         Err(overrides) => Operation::SwapTurns { schedule, overrides },
-    };
-    cx.submit(operation, None).await?;
-    reply::no_content()
+    })
 }
 
 /// What is still to come of the turn of the user `user_id` at the time `at`, or of their next.
-async fn turn(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn turn(cx: RequestContext, id: String) -> Reply<Many<Period>> {
     let schedule = cx.object::<Schedule>(&id)?;
-    let user = cx.object::<User>(cx.query.get("user_id").unwrap_or_default())?;
+    let user =
+        cx.object::<User>(cx.query.get("user_id").ok_or_else(|| Error::invalid("user_id: required"))?)?;
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let period = |span: Span| Period { start: zone.to_iso(span.start), end: zone.to_iso(span.end) };
-    reply::many(
-        remaining_turn(&cx, &schedule, user.id, cx.query.time("at")?)?.into_iter().map(period).collect(),
-    )
+    Ok(Many(remaining_turn(&cx, &schedule, user.id, cx.query.time("at")?)?.into_iter().map(period).collect()))
 }
 
 pub(crate) fn remaining_turn(
@@ -185,7 +202,7 @@ pub(crate) fn remaining_turn(
     let ahead = Span { start: cx.deps().clock.now().whole_second(), ..Span::ALWAYS };
     let start = ahead.start.max(at.unwrap_or(ahead.start));
     let range = Span { start, end: start.plus(TURN_WITHIN) };
-    check_cost(schedule.cost(range))?;
+    check_cost(cx.state.render_cost(schedule.id, range))?;
     let turn = cx.state.resolve_schedule(schedule).turn_of(user, range);
     Ok(turn.into_iter().filter_map(|span| clip(span, ahead)).collect())
 }

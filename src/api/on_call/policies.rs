@@ -4,17 +4,18 @@ use std::time::Duration;
 
 use pd_domain::command::{EscalationRuleFields, Operation, PolicyChange};
 use pd_domain::id::{EscalationRuleId, PolicyId, UserId};
-use pd_domain::policy::{EscalationPolicy, Strategy, Target};
+use pd_domain::policy::{DirectTarget, EscalationPolicy, Strategy, Target};
+use pd_wire::endpoints;
 use pd_wire::rest::escalation_policy as wire;
 use pd_wire::rest::escalation_policy::{
     AssignmentStrategyUpdate, EscalationPolicyUpdate, EscalationRuleUpdate,
 };
 use pd_wire::rest::reference::ReferenceInput;
 
-use super::teams::TeamFilter;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, ids_of, variant_of};
+use crate::rest::listing::TeamFilter;
 use crate::rest::listing::{Filter, Order};
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
@@ -23,7 +24,12 @@ use crate::view::View;
 const DELAY_DEFAULT: Duration = Duration::from_secs(30 * 60);
 
 pub(crate) fn routes() -> Routes {
-    resource::routes::<EscalationPolicy>("/escalation_policies", "/escalation_policies/{id}")
+    Routes::default()
+        .add(endpoints::LIST_POLICIES, resource::list::<EscalationPolicy>)
+        .add(endpoints::CREATE_POLICY, resource::create::<EscalationPolicy>)
+        .add(endpoints::GET_POLICY, resource::get::<EscalationPolicy>)
+        .add(endpoints::UPDATE_POLICY, resource::update::<EscalationPolicy>)
+        .add(endpoints::DELETE_POLICY, resource::delete::<EscalationPolicy>)
 }
 
 impl Resource for EscalationPolicy {
@@ -38,11 +44,12 @@ impl Resource for EscalationPolicy {
 
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
         let query = cx.query.get("query").unwrap_or("");
-        let users: Vec<UserId> = cx.query.parse_all("user_ids", "the id of a user")?;
+        let users: Vec<UserId> = cx.query.parse_all("user_ids", "a user ID")?;
         let teams = TeamFilter::parse(&cx.query, &cx.state)?;
         let pages = move |policy: &Self| {
-            let mut targets = policy.rules.iter().flat_map(|rule| &rule.targets);
-            users.is_empty() || targets.any(|target| matches!(target, Target::User(id) if users.contains(id)))
+            let mut targets = policy.rules.iter().flat_map(|rule| cx.state.direct_targets(rule));
+            users.is_empty()
+                || targets.any(|target| matches!(target, DirectTarget::User(id) if users.contains(&id)))
         };
         Ok(Some(Box::new(move |policy| {
             teams.matches(policy.id) && contains(&policy.name, query) && pages(policy)
@@ -108,11 +115,7 @@ fn rule(
             None => known.map_or_else(Strategy::default, |known| known.strategy),
         },
         delay: delay(level.escalation_delay_in_minutes, level.escalation_delay_in_seconds).ok_or_else(
-            || {
-                Error::invalid(format!(
-                    "{path}.escalation_delay_in_minutes: expected a number that is not negative"
-                ))
-            },
+            || Error::invalid(format!("{path}.escalation_delay_in_minutes: expected a non-negative number")),
         )?,
         targets: targets
             .map(|(index, it)| target(&format!("{path}.targets[{index}]"), it))
@@ -148,8 +151,9 @@ fn target(path: &str, target: &ReferenceInput) -> Result<Target, Error> {
     match kind.strip_suffix("_reference").unwrap_or(kind) {
         "user" => id_of(path, target).map(Target::User),
         "schedule" => id_of(path, target).map(Target::Schedule),
+        "team" => id_of(path, target).map(Target::Team),
         _ => Err(Error::invalid(format!(
-            "{path}.type: `{kind}` is not one of user_reference, schedule_reference"
+            "{path}.type: `{kind}` is not one of user_reference, schedule_reference, team_reference"
         ))),
     }
 }

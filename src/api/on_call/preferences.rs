@@ -1,29 +1,23 @@
 //! `/users/{id}/preferences`: an addition of `pd`.
 
-use axum::extract::Path;
-use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
 use pd_domain::subscription::{Scope, Subscription, Topic};
 use pd_domain::user::{Preferences, User};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::preferences as wire;
 use pd_wire::rest::reference::Reference;
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
-use crate::routes::{Routes, SelfService};
+use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default()
-        .get("/users/{id}/preferences", Observe, get)
-        .put("/users/{id}/preferences", Administer, replace)
-        .or_self(SelfService::OwnPath("one's own"))
+    Routes::default().add(endpoints::GET_PREFERENCES, get).add(endpoints::SET_PREFERENCES, replace)
 }
 
-async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn get(cx: RequestContext, id: String) -> Reply<One<wire::Preferences>> {
     let (user, view) = (cx.object::<User>(&id)?, cx.view()?);
     let subscriptions =
         user.preferences.subscriptions.iter().filter(|it| it.scope.exists(&cx.state)).map(|it| {
@@ -39,18 +33,18 @@ async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
             wire::Subscription { to, service, team }
         });
     let mute_shift_notices = user.preferences.mutes_shift_notices;
-    reply::one(wire::Preferences { mute_shift_notices, subscriptions: subscriptions.collect() })
+    Ok(One(wire::Preferences { mute_shift_notices, subscriptions: subscriptions.collect() }))
 }
 
 async fn replace(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(new)): Body<One<wire::Preferences>>,
-) -> Reply {
+    id: String,
+    One(new): One<wire::Preferences>,
+) -> Reply<One<wire::Preferences>> {
     let subscriptions = new.subscriptions.iter().map(subscription).collect::<Result<_, _>>()?;
     let preferences = Preferences { mutes_shift_notices: new.mute_shift_notices, subscriptions };
     cx.submit(Operation::SetPreferences { user: cx.object::<User>(&id)?.id, preferences }, Some(&id)).await?;
-    get(cx, Path(id)).await
+    get(cx, id).await
 }
 
 fn subscription(wanted: &wire::Subscription) -> Result<Subscription, Error> {
@@ -62,7 +56,7 @@ fn subscription(wanted: &wire::Subscription) -> Result<Subscription, Error> {
         (Some(service), None) => Scope::Service(id(service)?.into()),
         (None, Some(team)) => Scope::Team(id(team)?.into()),
         (Some(_), Some(_)) => {
-            return Err(Error::invalid("subscriptions: give `service` or `team`, not both"));
+            return Err(Error::invalid("subscriptions: specify `service` or `team`, not both"));
         }
     };
     let topic = match wanted.to {

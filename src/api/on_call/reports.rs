@@ -4,27 +4,24 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use axum::extract::Path;
 use futures_util::TryStreamExt as _;
 use jiff::civil::Date;
 use pd_base::time::{Timestamp, parse_time_of_day};
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Observe, Respond};
 use pd_domain::analysis::report::{Night, Noise, People, Services, pages, percentile};
-use pd_domain::audit::AuditAction;
 use pd_domain::command::Operation;
+use pd_domain::history::HISTORY_KEPT_FOR;
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::schedule::{Span, clip};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::report::{NoiseRow, PersonRow, Rating, Report, ServiceRow, WorkingTimes};
 
-use super::schedules::check_cost;
 use crate::calendars::ical_read;
 use crate::incidents::history;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
+use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -33,38 +30,41 @@ const OPENED_BEFORE_MAX: Duration = Duration::from_secs(7 * DAY.as_secs());
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .post("/reports/people", Observe, people)
-        .computes()
-        .get("/reports/services", Observe, services)
-        .computes()
-        .get("/reports/noise", Observe, noise)
-        .computes()
-        .put("/incidents/{id}/rating", Respond, rate)
+        .add(endpoints::REPORT_PEOPLE, people)
+        .add(endpoints::REPORT_SERVICES, services)
+        .add(endpoints::REPORT_NOISE, noise)
+        .add(endpoints::RATE_INCIDENT, rate)
+        .merge(super::analytics::routes())
 }
 
-async fn rate(mut cx: RequestContext, Path(id): Path<String>, Body(One(rating)): Body<One<Rating>>) -> Reply {
-    let incident = cx.find_changeable(&id).await?.number;
-    cx.submit(Operation::RateIncident { incident, worth_it: rating.worth_it }, Some(&incident.to_string()))
-        .await?;
-    reply::one(rating)
+async fn rate(mut cx: RequestContext, id: String, One(rating): One<Rating>) -> Reply<One<Rating>> {
+    cx.require_involvement(&id).await?;
+    let incident = cx.find(&id).await?.incident().number;
+    cx.amend(
+        incident,
+        Operation::RateIncident { incident, worth_it: rating.worth_it },
+        &incident.to_string(),
+    )
+    .await?;
+    Ok(One(rating))
 }
 
-async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
+async fn people(cx: RequestContext, times: WorkingTimes) -> Reply<One<Report<PersonRow>>> {
     let (range, zone) = (history::range(&cx)?, cx.query.zone()?.unwrap_or_else(Zone::utc));
     let time = |text: String| {
-        parse_time_of_day(&text)
-            .ok_or_else(|| Error::invalid(format!("night: `{text}` is not a time such as 22:00")))
+        parse_time_of_day(&text).ok_or_else(|| {
+            Error::invalid(format!("night: `{text}` is not a valid time; expected a value like 22:00"))
+        })
     };
     let [start, end] = times.night.unwrap_or_else(|| ["22:00", "06:00"].map(str::to_owned)).map(time);
     let mut notes = Vec::new();
     let holidays = holidays(&times.holidays, range, &mut notes).await?;
     let mut people =
         People { zone, night: Night { start: start?, end: end? }, holidays, loads: BTreeMap::new() };
-    let home = |user: UserId| {
-        cx.state.users.get(&user).map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone))
-    };
     for (user, shifts) in shifts(&cx, range, &mut notes).await? {
-        people.add_shifts(user, &home(user), shifts);
+        for (span, home) in cx.state.user_zones(user, range) {
+            people.add_shifts(user, &home, shifts.iter().filter_map(|shift| clip(*shift, span)).collect());
+        }
         tokio::task::yield_now().await;
     }
     let mut paged: BTreeMap<UserId, Vec<_>> = BTreeMap::new();
@@ -76,7 +76,9 @@ async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
         }
     }
     for (user, times) in paged {
-        people.add_pages(user, &home(user), times);
+        for (span, home) in cx.state.user_zones(user, range) {
+            people.add_pages(user, &home, times.iter().copied().filter(|at| span.contains(*at)).collect());
+        }
     }
     let (view, hours) = (cx.view()?, |time: Duration| (time.as_secs_f64() / 36.0).round() / 100.0);
     let mut loads: Vec<_> = people.loads.into_iter().collect();
@@ -105,7 +107,7 @@ async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
             holiday_interruptions,
         }
     });
-    reply::one(Report { rows: rows.collect(), notes })
+    Ok(One(Report { rows: rows.collect(), notes }))
 }
 
 async fn shifts(
@@ -113,32 +115,32 @@ async fn shifts(
     range: Span,
     notes: &mut Vec<String>,
 ) -> Result<BTreeMap<UserId, Vec<Span>>, Error> {
-    let wanted: Vec<ScheduleId> = cx.query.parse_all("schedule_ids", "the id of a schedule")?;
-    let is_wanted = |id: ScheduleId| wanted.is_empty() || wanted.contains(&id);
-    let schedules: Vec<_> = cx.state.schedules.values().filter(|it| is_wanted(it.id)).collect();
+    let wanted: Vec<ScheduleId> = cx.query.parse_all("schedule_ids", "a schedule ID")?;
+    let schedules =
+        cx.state.schedules_since(range.start).filter(|id| wanted.is_empty() || wanted.contains(id));
     let mut shifts: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for schedule in schedules {
-        check_cost(schedule.cost(range))?;
-        for shift in cx.state.resolve_schedule(schedule).shifts(range) {
+    for id in schedules.collect::<Vec<_>>() {
+        check_cost(cx.state.render_cost(id, range))?;
+        let found =
+            cx.state.resolve_schedule_by_id(id).map(|schedule| schedule.shifts(range)).unwrap_or_default();
+        if let Some((schedule, first)) = cx.state.latest_schedule(id).zip(found.first())
+            && schedule.created_at.since(first.span.start) > DAY
+        {
+            let (name, created) = (&schedule.name, cx.view()?.time(schedule.created_at));
+            notes.push(format!(
+                "schedule `{name}` was created at {created}; its earlier hours come from backdated layers"
+            ));
+        }
+        for shift in found {
             shifts.entry(shift.on_call.user).or_default().push(shift.span);
         }
         tokio::task::yield_now().await;
     }
-    let changes = cx.state.audit.iter().filter(|it| {
-        it.at > range.start
-            && it.action != AuditAction::Create
-            && it.fields.iter().any(|field| &*field.name == "layers")
-    });
-    let changed: BTreeMap<_, _> = changes
-        .filter(|it| it.object.is_some_and(|id| is_wanted(ScheduleId::from(id))))
-        .map(|it| (&it.name, it.at))
-        .collect();
-    notes.extend(changed.iter().map(|(name, at)| {
-        format!(
-            "the layers of `{name}` were changed at {}: hours before that follow today's layers",
-            at.to_iso()
-        )
-    }));
+    if range.start < cx.deps().clock.now().minus(HISTORY_KEPT_FOR) {
+        notes.push("on-call history is kept for three years; earlier hours may be missing".to_owned());
+    } else if !cx.state.has_format_7() {
+        notes.push("edits to schedules can change past hours until you run `pd store upgrade`".to_owned());
+    }
     Ok(shifts)
 }
 
@@ -167,7 +169,7 @@ async fn holidays(given: &[String], range: Span, notes: &mut Vec<String>) -> Res
     Ok(days)
 }
 
-async fn services(cx: RequestContext) -> Reply {
+async fn services(cx: RequestContext) -> Reply<One<Report<ServiceRow>>> {
     let (mut report, mut incidents) =
         (Services::default(), history::incidents(&cx, history::range(&cx)?).await?);
     while let Some(found) = incidents.try_next().await? {
@@ -185,11 +187,11 @@ async fn services(cx: RequestContext) -> Reply {
         median_seconds_to_resolve: seconds(&mut response.to_resolve, 50),
         p90_seconds_to_resolve: seconds(&mut response.to_resolve, 90),
     });
-    reply::one(Report { rows: rows.collect(), notes: Vec::new() })
+    Ok(One(Report { rows: rows.collect(), notes: Vec::new() }))
 }
 
 /// The alerts with the most pages come first.
-async fn noise(cx: RequestContext) -> Reply {
+async fn noise(cx: RequestContext) -> Reply<One<Report<NoiseRow>>> {
     let (mut report, mut incidents) =
         (Noise::default(), history::incidents(&cx, history::range(&cx)?).await?);
     while let Some(found) = incidents.try_next().await? {
@@ -207,5 +209,5 @@ async fn noise(cx: RequestContext) -> Reply {
         worth_it: cost.worth_it,
         not_worth_it: cost.not_worth_it,
     });
-    reply::one(Report { rows: rows.collect(), notes: Vec::new() })
+    Ok(One(Report { rows: rows.collect(), notes: Vec::new() }))
 }

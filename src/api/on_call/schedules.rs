@@ -3,35 +3,32 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use axum::extract::Path;
-use pd_base::time::{Timestamp, parse_local};
+use crate::rest::ranges::{check_cost, check_length, parse_time};
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::incidents::decide::preview_schedule as try_out;
+use pd_domain::incidents::state::State;
 use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
 use pd_domain::schedule::{Restriction, Schedule, Span};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::schedule as wire;
 use pd_wire::rest::schedule::{LayerUpdate, ScheduleUpdate};
+use pd_wire::rest::user::User;
 
-use super::teams::TeamFilter;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::fields::{contains, id_of, ids_of, time_zone, timestamp};
+use crate::rest::fields::{contains, id_of, ids_of, time_zone};
+use crate::rest::listing::TeamFilter;
 use crate::rest::listing::{Order, list_page};
 use crate::rest::query::Query;
-use crate::rest::reply;
 use crate::rest::resource::{Editable, Resource, create, delete, update};
 use crate::routes::Routes;
 use crate::view::{RenderOptions, View};
 
-/// Maximum length of a range that is rendered.
-const RANGE_MAX: Duration = Duration::from_secs(400 * 24 * 60 * 60);
-/// Maximum cost of rendering one answer, in the units of [`Schedule::cost`]; more takes seconds.
-pub(crate) const COST_MAX: u64 = 2_000_000;
 /// Length of a range of which only one end is given.
 const RANGE_DEFAULT: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 /// How far ahead to search for a user's next shift.
@@ -39,17 +36,13 @@ const NEXT_SHIFT_WITHIN: Duration = Duration::from_secs(180 * 24 * 60 * 60);
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/schedules", Observe, list)
-        .computes()
-        .post("/schedules", Configure, create::<Schedule>)
-        .post("/schedules/preview", Observe, preview)
-        .computes()
-        .get("/schedules/{id}", Observe, get)
-        .computes()
-        .put("/schedules/{id}", Configure, update::<Schedule>)
-        .delete("/schedules/{id}", Configure, delete::<Schedule>)
-        .get("/schedules/{id}/users", Observe, users)
-        .computes()
+        .add(endpoints::LIST_SCHEDULES, list)
+        .add(endpoints::CREATE_SCHEDULE, create::<Schedule>)
+        .add(endpoints::PREVIEW_SCHEDULE, preview)
+        .add(endpoints::GET_SCHEDULE, get)
+        .add(endpoints::UPDATE_SCHEDULE, update::<Schedule>)
+        .add(endpoints::DELETE_SCHEDULE, delete::<Schedule>)
+        .add(endpoints::LIST_SCHEDULE_USERS, users)
 }
 
 impl Resource for Schedule {
@@ -58,7 +51,7 @@ impl Resource for Schedule {
 
     /// Rendered from `since` to `until`.
     fn show(&self, view: &View<'_>) -> Result<wire::Schedule, Error> {
-        Ok(view.schedule_rendered(self, &rendering(view.query, self)?))
+        Ok(view.schedule_rendered(self, &rendering(view.query, view.state, self)?))
     }
 }
 
@@ -74,9 +67,9 @@ impl Editable for Schedule {
     }
 }
 
-fn rendering(query: &Query, schedule: &Schedule) -> Result<RenderOptions, Error> {
+fn rendering(query: &Query, state: &State, schedule: &Schedule) -> Result<RenderOptions, Error> {
     let range = range(query)?;
-    check_cost(range.map_or(0, |range| schedule.cost(range)))?;
+    check_cost(range.map_or(0, |range| state.render_cost(schedule.id, range)))?;
     Ok(RenderOptions {
         range,
         overflow: query.flag("overflow")? || range.is_some_and(is_instant),
@@ -107,27 +100,8 @@ pub(crate) fn check_range(range: Span) -> Result<Span, Error> {
     Ok(if instant { Span { end: range.start.plus(Duration::from_millis(1)), ..range } } else { range })
 }
 
-pub(crate) fn check_length(range: Span) -> Result<(), Error> {
-    if range.end < range.start {
-        return Err(Error::invalid("until: before since"));
-    }
-    if range.end.since(range.start) > RANGE_MAX {
-        let days = RANGE_MAX.as_secs() / 86_400;
-        return Err(Error::invalid(format!("until: more than {days} days after since")));
-    }
-    Ok(())
-}
-
-/// Refuses to render what would delay other requests.
-pub(crate) fn check_cost(cost: u64) -> Result<(), Error> {
-    if cost > COST_MAX {
-        return Err(Error::invalid("until: the range has too many shifts: request a shorter one"));
-    }
-    Ok(())
-}
-
 /// With `include[]`, rendered from `since` to `until`.
-async fn list(cx: RequestContext) -> Reply {
+async fn list(cx: RequestContext) -> Reply<Paged<wire::Schedule>> {
     let query = cx.query.get("query").unwrap_or("");
     let teams = TeamFilter::parse(&cx.query, &cx.state)?;
     let wanted = |schedule: &Schedule| teams.matches(schedule.id) && contains(&schedule.name, query);
@@ -136,24 +110,24 @@ async fn list(cx: RequestContext) -> Reply {
     let view = cx.view()?;
     let layers = cx.query.includes("schedule_layers") || cx.query.includes("final_schedule");
     if let Some(range) = range(&cx.query)?.filter(|_| layers) {
-        check_cost(schedules.iter().map(|schedule| schedule.cost(range)).sum())?;
+        check_cost(schedules.iter().map(|schedule| cx.state.render_cost(schedule.id, range)).sum())?;
     }
     let shown = schedules
         .into_iter()
         .map(|schedule| if layers { schedule.show(&view) } else { Ok(view.schedule(schedule)) });
-    reply::paged(shown.collect::<Result<_, Error>>()?, page)
+    Ok(Paged::new(shown.collect::<Result<_, Error>>()?, page))
 }
 
 /// Rendered from `since` to `until`, with the next shift of a user.
-async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn get(cx: RequestContext, id: String) -> Reply<One<wire::Schedule>> {
     let schedule = cx.object::<Schedule>(&id)?;
-    let how = rendering(&cx.query, &schedule)?;
+    let how = rendering(&cx.query, &cx.state, &schedule)?;
     let mut shown = cx.view()?.schedule_rendered(&schedule, &how);
-    let user = cx.query.parse_all::<UserId>("include_next_oncall_for_user", "the id of a user")?.pop();
+    let user = cx.query.parse_all::<UserId>("include_next_oncall_for_user", "a user ID")?.pop();
     if let Some(user) = user {
         shown.next_oncall_for_user = next_shift(&cx, &schedule, user, &how).await?;
     }
-    reply::one(shown)
+    Ok(One(shown))
 }
 
 /// The user's current or next shift.
@@ -184,7 +158,7 @@ fn steps(range: Span) -> impl Iterator<Item = Span> {
 }
 
 /// Renders a schedule that is not stored. With the id of an existing one, it previews a change.
-async fn preview(cx: RequestContext, Body(One(new)): Body<One<ScheduleUpdate>>) -> Reply {
+async fn preview(cx: RequestContext, One(new): One<ScheduleUpdate>) -> Reply<One<wire::Schedule>> {
     let known = new.id.as_deref().and_then(|id| cx.object::<Schedule>(id).ok());
     let mut new = change(known.as_deref(), new)?;
     if known.is_none() {
@@ -192,12 +166,12 @@ async fn preview(cx: RequestContext, Body(One(new)): Body<One<ScheduleUpdate>>) 
     }
     let now = cx.deps().clock.now();
     let made = try_out(&cx.state, known.map(|known| known.id), &new, now);
-    let schedule = made.map_err(|rejection| Error::rejected(rejection, None))?;
-    reply::one(schedule.show(&cx.view()?)?)
+    let (state, schedule) = made.map_err(|rejection| Error::rejected(rejection, None))?;
+    Ok(One(schedule.show(&View { state: &state, ..cx.view()? })?))
 }
 
 /// Who is on call between `since` and `until`, or now.
-async fn users(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn users(cx: RequestContext, id: String) -> Reply<Many<User>> {
     let schedule = cx.object::<Schedule>(&id)?;
     let rota = || cx.state.resolve_schedule(&schedule);
     let mut serving = BTreeSet::new();
@@ -212,7 +186,7 @@ async fn users(cx: RequestContext, Path(id): Path<String>) -> Reply {
     }
     let view = cx.view()?;
     let known = serving.iter().filter_map(|id| cx.state.users.get(id));
-    reply::many(known.map(|user| view.user(user)).collect())
+    Ok(Many(known.map(|user| view.user(user)).collect()))
 }
 
 fn change(old: Option<&Schedule>, update: ScheduleUpdate) -> Result<ScheduleChange, Error> {
@@ -262,14 +236,17 @@ fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Err
 
 fn restriction(path: &str, restriction: &wire::Restriction) -> Result<Restriction, Error> {
     let text = &restriction.start_time_of_day;
-    let wrong =
-        || Error::invalid(format!("{path}.start_time_of_day: `{text}` is not a time such as 09:00:00"));
+    let wrong = || {
+        Error::invalid(format!(
+            "{path}.start_time_of_day: `{text}` is not a valid time; expected a value like 09:00:00"
+        ))
+    };
     let time: jiff::civil::Time = text.parse().map_err(|_| wrong())?;
     let day_of_week = match (restriction.kind.as_str(), restriction.start_day_of_week) {
         ("daily_restriction", _) => None,
         ("weekly_restriction", Some(day)) => Some(day),
         ("weekly_restriction", None) => {
-            return Err(Error::invalid(format!("{path}.start_day_of_week: missing, 1 is Monday")));
+            return Err(Error::invalid(format!("{path}.start_day_of_week: required (1 is Monday)")));
         }
         (other, _) => {
             return Err(Error::invalid(format!(
@@ -283,15 +260,4 @@ fn restriction(path: &str, restriction: &wire::Restriction) -> Result<Restrictio
         start_seconds: part(time.hour()) * 3600 + part(time.minute()) * 60 + part(time.second()),
         duration_seconds: restriction.duration_seconds,
     })
-}
-
-/// Parses a time, to the second. Without an offset it is local time in `zone`, and must exist there.
-pub(crate) fn parse_time(zone: &Zone, path: &str, text: &str) -> Result<Timestamp, Error> {
-    let at = match parse_local(text) {
-        Some(civil) => zone
-            .exact(civil)
-            .map_err(|skipped| Error::invalid(format!("{path}: {text} in {} {skipped}", zone.name())))?,
-        None => timestamp(path, text)?,
-    };
-    Ok(at.whole_second())
 }

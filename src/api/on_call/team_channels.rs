@@ -1,16 +1,14 @@
 //! `/team_channels`
 
-use axum::extract::Path;
-use http::StatusCode;
 use pd_base::kind::Kind;
 use pd_channels::check_team_address;
-use pd_domain::access::Access::Configure;
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
 use pd_domain::privacy::placeholder_id;
 use pd_domain::subscriber::Subscriber as _;
 use pd_domain::team_channel::TeamChannel;
 use pd_pipeline::keyring::endpoint::EndpointChange;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::team_channel as wire;
@@ -18,19 +16,20 @@ use pd_wire::rest::team_channel::TeamChannelUpdate;
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::fields::contains;
+use crate::rest::fields::{contains, ids_of};
 use crate::rest::listing::Filter;
-use crate::rest::reply;
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::{View, health};
 
 pub(crate) fn routes() -> Routes {
-    resource::routes::<TeamChannel>("/team_channels", "/team_channels/{id}").post(
-        "/team_channels/{id}/test_messages",
-        Configure,
-        test,
-    )
+    Routes::default()
+        .add(endpoints::LIST_TEAM_CHANNELS, resource::list::<TeamChannel>)
+        .add(endpoints::CREATE_TEAM_CHANNEL, resource::create::<TeamChannel>)
+        .add(endpoints::GET_TEAM_CHANNEL, resource::get::<TeamChannel>)
+        .add(endpoints::UPDATE_TEAM_CHANNEL, resource::update::<TeamChannel>)
+        .add(endpoints::DELETE_TEAM_CHANNEL, resource::delete::<TeamChannel>)
+        .add(endpoints::TEST_TEAM_CHANNEL, test)
 }
 
 impl Resource for TeamChannel {
@@ -51,6 +50,7 @@ impl Resource for TeamChannel {
                 .referrers(self.id)
                 .map(|it| view.reference(it.id))
                 .collect(),
+            handoffs: self.handoffs.iter().map(|id| view.reference(*id)).collect(),
             health: health(&self.health, false),
         })
     }
@@ -76,15 +76,19 @@ impl Editable for TeamChannel {
         let change = EndpointChange { address, secret: body.secret, ..EndpointChange::default() };
         let endpoint = cx.deps().keyring.endpoint(old.map(|old| &old.endpoint), change, &*cx.deps().ids);
         let name = body.name.as_deref().or(old.map(|old| &*old.name)).unwrap_or_default();
-        let object = Self::requested(name, channel, endpoint.map_err(Error::invalid)?);
+        let handoffs = match body.handoffs {
+            Some(schedules) => ids_of("team_channel.handoffs", schedules.iter())?,
+            None => old.map(|old| old.handoffs.clone()).unwrap_or_default(),
+        };
+        let object = Self::requested(name, channel, endpoint.map_err(Error::invalid)?, handoffs);
         Ok(Operation::Save { id: old.map(|old| old.id), object })
     }
 }
 
 /// Answers with the channel as it was before, so that the client can see when the result is there.
-async fn test(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn test(mut cx: RequestContext, id: String) -> Reply<One<wire::TeamChannel>> {
     let old = cx.object::<TeamChannel>(&id)?;
     let endpoint = old.endpoint.clone().pinged();
     cx.submit(Operation::Save { id: Some(old.id), object: old.with_endpoint(endpoint) }, Some(&id)).await?;
-    Ok(reply::json(StatusCode::ACCEPTED, &One(old.show(&cx.view()?)?)))
+    Ok(One(old.show(&cx.view()?)?))
 }

@@ -2,41 +2,41 @@
 
 use std::sync::Arc;
 
-use axum::extract::Path;
+use crate::view::role_of;
 use axum::response::Response;
 use http::StatusCode;
 use pd_base::address;
-use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::command::{NewUser, Operation, UserChange};
 use pd_domain::id::UserId;
 use pd_domain::sealed::{Sealed, SealedKey};
 use pd_domain::user::{Role, User};
+use pd_wire::endpoints;
+use pd_wire::rest::compat::License;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::user as wire;
 use pd_wire::rest::user::UserUpdate;
 use serde_json::json;
 
-use super::teams::TeamFilter;
 use crate::deps::Deps;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{self, contains};
 use crate::rest::listing::Filter;
+use crate::rest::listing::TeamFilter;
 use crate::rest::reply;
 use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
-use crate::routes::{Routes, SelfService};
+use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/users", Observe, list::<User>)
-        .post("/users", Administer, create::<User>)
-        .get("/users/me", Observe, me)
-        .get("/users/{id}", Observe, get::<User>)
-        // For administrators, because the role is a field of the user.
-        .put("/users/{id}", Administer, update::<User>)
-        .or_self(SelfService::OwnPath("all but the role and the e-mail address"))
-        .delete("/users/{id}", Administer, delete::<User>)
-        .get("/users/{id}/license", Observe, license)
+        .add(endpoints::LIST_USERS, list::<User>)
+        .add(endpoints::CREATE_USER, create::<User>)
+        .add_raw(endpoints::GET_CURRENT_USER, me)
+        .add(endpoints::GET_USER, get::<User>)
+        .add(endpoints::UPDATE_USER, update::<User>)
+        .add(endpoints::DELETE_USER, delete::<User>)
+        .add(endpoints::GET_USER_LICENSE, license)
 }
 
 impl Resource for User {
@@ -68,6 +68,15 @@ impl Editable for User {
         let email = body.email.map(|text| email(&text)).transpose()?;
         let role = body.role.map(role_of);
         let Some(old) = old else {
+            for (field, given) in
+                [("contact_methods", &body.contact_methods), ("notification_rules", &body.notification_rules)]
+            {
+                if given.as_ref().is_some_and(|given| !given.is_empty()) {
+                    return Err(Error::invalid(format!(
+                        "user.{field}: cannot be set here; create the user, then use POST /users/ID/{field}"
+                    )));
+                }
+            }
             let missing = |name: &str| Error::invalid(format!("user: missing field `{name}`"));
             let email = email.ok_or_else(|| missing("email"))?;
             let deps = cx.deps();
@@ -87,9 +96,7 @@ impl Editable for User {
         let email = email.filter(|email| *email != cx.view_open(old, &old.email));
         let role = role.filter(|role| *role != old.role);
         if !cx.may_act_for_others() && (role.is_some() || email.is_some()) {
-            return Err(Error::denied(
-                "only an owner or admin can change the role or the e-mail address of a user",
-            ));
+            return Err(Error::denied("only an owner or admin can change a user's role or email address"));
         }
         let change = Box::new(UserChange {
             name: body.name.map(Into::into),
@@ -108,7 +115,9 @@ impl Editable for User {
 /// for this very phrase.
 async fn me(cx: RequestContext) -> Result<Response, Error> {
     match cx.token.user {
-        Some(id) => reply::one(cx.view()?.user(&*cx.object::<User>(&id.to_string())?)),
+        Some(id) => {
+            Ok(reply::json(StatusCode::OK, &One(cx.view()?.user(&*cx.object::<User>(&id.to_string())?))))
+        }
         None => Ok(reply::json(
             StatusCode::BAD_REQUEST,
             &json!({"error": "The current user cannot be determined from an account-level access token"}),
@@ -116,14 +125,14 @@ async fn me(cx: RequestContext) -> Result<Response, Error> {
     }
 }
 
-async fn license(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn license(cx: RequestContext, id: String) -> Reply<One<License>> {
     cx.object::<User>(&id)?;
-    reply::one(crate::compat::license(&cx, None)?)
+    Ok(One(crate::compat::license(&cx, None)?))
 }
 
 impl RequestContext {
     /// A user's contact data in clear; empty if it cannot be opened.
-    pub(crate) fn view_open(&self, user: &User, sealed: &Sealed) -> String {
+    pub fn view_open(&self, user: &User, sealed: &Sealed) -> String {
         self.deps().keyring.open(&user.key, sealed).unwrap_or_default()
     }
 
@@ -142,17 +151,4 @@ fn email(text: &str) -> Result<String, Error> {
 
 fn time_zone(name: &str) -> Result<Arc<str>, Error> {
     fields::time_zone("user.time_zone", name)
-}
-
-pub(crate) fn role_of(role: wire::Role) -> Role {
-    match role {
-        wire::Role::Owner => Role::Owner,
-        wire::Role::Admin => Role::Admin,
-        wire::Role::User => Role::User,
-        wire::Role::LimitedUser => Role::LimitedUser,
-        wire::Role::Observer => Role::Observer,
-        wire::Role::ReadOnlyUser => Role::ReadOnlyUser,
-        wire::Role::ReadOnlyLimitedUser => Role::ReadOnlyLimitedUser,
-        wire::Role::RestrictedAccess => Role::RestrictedAccess,
-    }
 }

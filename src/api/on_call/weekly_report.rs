@@ -30,7 +30,7 @@ pub async fn send_weekly_reports(mut deps: Deps) {
         let pause = match send_due(&deps).await {
             Ok(()) => CHECK_EVERY,
             Err(error) => {
-                tracing::warn!(errors = ?error.into_errors(), "cannot send weekly reports; trying again later");
+                tracing::warn!(errors = ?error.into_errors(), "failed to send weekly reports; will retry");
                 RETRY_AFTER + RETRY_AFTER.mul_f64((deps.ids.random() % 100) as f64 / 100.0)
             }
         };

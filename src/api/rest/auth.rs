@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::extract::{MatchedPath, Request, State as Extract};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use http::{HeaderMap, HeaderValue, header};
+use http::{HeaderMap, HeaderValue, Method, header};
 use pd_base::time::Timestamp;
 use pd_domain::access::{Access, last_administrator};
 use pd_domain::id::TokenId;
@@ -19,8 +19,8 @@ use subtle::ConstantTimeEq as _;
 
 use super::context::Api;
 use super::error::Error;
-use super::{foreign_text, redaction};
-use crate::routes::{self, Route, SelfService};
+use super::{body_limit, foreign_text, redaction};
+use pd_wire::endpoint::{Route, SelfService, undocumented};
 
 const WINDOW: Duration = Duration::from_secs(60);
 /// Added to a refusal when no owner or admin is left who could grant more access.
@@ -50,8 +50,11 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
             request.extensions_mut().insert(route);
             let is_marked = token.scope == Scope::Agent && foreign_text::may_be_in(request.uri().path());
             let shared = Arc::clone(&api);
+            let access = token.access(&state);
             let work = async move {
-                let answer = redaction::redact_response(&shared, &token, next.run(request).await).await;
+                let answer = body_limit::run(&shared, route.body_limit, access, request, next).await;
+                let answer = answer.unwrap_or_else(Error::into_response);
+                let answer = redaction::redact_response(&shared, &token, answer).await;
                 if is_marked { foreign_text::mark_response(answer).await } else { answer }
             };
             match route.budget {
@@ -67,16 +70,16 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
 }
 
 /// The requested route, if the token has its access or the request may concern only the token's own user.
-pub(crate) fn check_access(
+pub fn check_access(
     table: &[Route],
     state: &State,
     token: &Token,
     request: &Request,
     now: Timestamp,
 ) -> Result<Route, Error> {
-    let access = Access::current(state, token);
+    let access = token.access(state);
     let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    let route = routes::find(table, request.method(), path);
+    let route = find_route(table, request.method(), path);
     let oneself = token.user.filter(|_| access >= Access::ManageSelf).map(|id| id.to_string());
     let is_own = oneself.is_some_and(|id| match route.self_service {
         Some(SelfService::OwnPath(_)) => request.uri().path().split('/').nth(2) == Some(&id),
@@ -86,14 +89,25 @@ pub(crate) fn check_access(
     if access >= route.access || is_own { Ok(route) } else { Err(access_denied(state, token, access, now)) }
 }
 
+/// A route that is not in the table is for administrators.
+pub(crate) fn find_route(table: &[Route], method: &Method, path: &str) -> Route {
+    let method = if *method == Method::HEAD { &Method::GET } else { method };
+    let found = table.iter().find(|route| route.method == method.as_str() && route.path == path);
+    found.copied().unwrap_or(undocumented("", "", Access::Administer).route)
+}
+
 /// The error for a token whose access is not sufficient.
 pub(crate) fn access_denied(state: &State, token: &Token, access: Access, now: Timestamp) -> Error {
     if token.session == Some(SessionKind::Browser) {
-        return Error::denied(format!("your role may only {}", access.phrase()));
+        return Error::denied(format!("your role can only {}", access.phrase()));
     }
-    let mut error = format!("the token `{}` may only {}", token.label, access.phrase());
+    let mut error = if access == Access::Configure {
+        format!("token `{}` cannot manage users or tokens, or perform other admin actions", token.label)
+    } else {
+        format!("the token `{}` can only {}", token.label, access.phrase())
+    };
     if token.scope == Scope::Agent {
-        error.push_str(": it belongs to an agent, and this needs a person");
+        error.push_str("; agent tokens cannot perform this action");
     } else if last_administrator(state, now).is_none() {
         error.push_str(NO_ADMINISTRATOR_HINT);
     }
@@ -126,7 +140,7 @@ fn token_in_header(value: &str) -> Option<&str> {
 
 /// The object with this secret, of which `sha256` is stored. Compares with every object, so that timing reveals nothing
 /// about near matches.
-pub(crate) fn find_by_secret<'a, T>(
+pub fn find_by_secret<'a, T>(
     objects: impl Iterator<Item = &'a Arc<T>>,
     secret: &str,
     sha256: impl Fn(&T) -> &str,
@@ -143,7 +157,7 @@ pub fn sha256_hex(text: &str) -> String {
 
 /// Counts the requests of each client, such as a token, in windows of a minute.
 #[derive(Debug)]
-pub(crate) struct RateLimit<K = TokenId> {
+pub struct RateLimit<K = TokenId> {
     per_minute: Option<u32>,
     // A lock rather than a task: it is held for one lookup, and never across an await.
     windows: Mutex<BTreeMap<K, Window>>,
@@ -157,21 +171,21 @@ struct Window {
 
 /// How much of its limit a token has used.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Usage {
+pub struct Usage {
     limit: u32,
     remaining: u32,
     pub(crate) reset: Duration,
-    pub(crate) exceeded: bool,
+    pub exceeded: bool,
 }
 
 impl<K: Ord> RateLimit<K> {
     /// `None`: no limit.
-    pub(crate) fn new(per_minute: Option<u32>) -> Self {
+    pub fn new(per_minute: Option<u32>) -> Self {
         Self { per_minute, windows: Mutex::default() }
     }
 
     /// Counts a request; `None` if there is no limit.
-    pub(crate) fn take(&self, client: K, now: Duration) -> Option<Usage> {
+    pub fn take(&self, client: K, now: Duration) -> Option<Usage> {
         let limit = self.per_minute?;
         let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
         // Drop ended windows; those of deleted tokens would accumulate.
@@ -181,6 +195,13 @@ impl<K: Ord> RateLimit<K> {
         window.used = window.used.saturating_add(1);
         let reset = WINDOW.saturating_sub(now.saturating_sub(window.began));
         Some(Usage { limit, remaining: limit.saturating_sub(window.used), reset, exceeded: over })
+    }
+
+    /// Takes back a request that turned out not to count.
+    pub fn refund(&self, client: &K) {
+        if let Some(window) = self.windows.lock().unwrap_or_else(PoisonError::into_inner).get_mut(client) {
+            window.used = window.used.saturating_sub(1);
+        }
     }
 }
 
@@ -229,11 +250,13 @@ mod tests {
             created_at: Timestamp::EPOCH,
             expires_at: None,
             session: None,
+            origin: None,
+            authenticated_at: None,
         };
         let error = access_denied(&State::default(), &token, Access::Observe, Timestamp::EPOCH);
         let said = format!("{error:?}");
         assert!(
-            said.contains("`first token` may only read") && said.contains("run `pd admin token`"),
+            said.contains("`first token` can only read") && said.contains("run `pd admin token`"),
             "{said}"
         );
     }

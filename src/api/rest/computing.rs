@@ -17,13 +17,11 @@ use super::error::Error;
 
 /// Requests that compute at the same time.
 const THREADS_MAX: usize = 4;
-/// How long one request may compute in all.
-pub(crate) const BUDGET: Duration = Duration::from_secs(20);
 /// After this time, a request lets those that wait go first.
 const TURN: Duration = Duration::from_millis(10);
 
 #[derive(Debug)]
-pub(crate) struct Computing {
+pub struct Computing {
     threads: Arc<Semaphore>,
     clock: SharedClock,
 }
@@ -43,7 +41,7 @@ impl Computing {
         Self { threads: Arc::new(Semaphore::new(THREADS_MAX)), clock }
     }
 
-    pub(crate) async fn run(&self, budget: Duration, mut work: BoxFuture<'static, Response>) -> Response {
+    pub async fn run(&self, budget: Duration, mut work: BoxFuture<'static, Response>) -> Response {
         let (wakeup, mut spent) = (Arc::new(Wakeup::default()), Duration::ZERO);
         loop {
             let thread = Arc::clone(&self.threads).acquire_owned().await;
@@ -66,7 +64,8 @@ impl Computing {
             if spent > budget {
                 let seconds = budget.as_secs();
                 let error = format!(
-                    "the request computes for more than {seconds} s: ask for less, such as a shorter time"
+                    "the request exceeded the {seconds} s compute limit; request less data, such as a \
+                     shorter time range"
                 );
                 return Error::invalid(error).into_response();
             }
@@ -85,6 +84,7 @@ mod tests {
     use http::StatusCode;
     use pd_base::clock::Clock;
     use pd_base::time::Timestamp;
+    use pd_wire::endpoint::COMPUTE_BUDGET;
     use tokio::sync::oneshot;
 
     use super::*;
@@ -120,7 +120,7 @@ mod tests {
                 }
                 Response::default()
             };
-            assert_eq!(computing.run(BUDGET, work.boxed()).await.status(), status);
+            assert_eq!(computing.run(COMPUTE_BUDGET, work.boxed()).await.status(), status);
             assert_eq!(clock.monotonic().as_secs(), seconds);
         }
     }
@@ -136,7 +136,10 @@ mod tests {
             Response::default()
         };
         let other = async move { begun.await.map(|()| end.send(())) };
-        assert_eq!(tokio::join!(computing.run(BUDGET, work.boxed()), other).0.status(), StatusCode::OK);
+        assert_eq!(
+            tokio::join!(computing.run(COMPUTE_BUDGET, work.boxed()), other).0.status(),
+            StatusCode::OK
+        );
     }
 
     #[tokio::test]
@@ -145,7 +148,10 @@ mod tests {
         let all_here = Arc::new(tokio::sync::Barrier::new(3 * THREADS_MAX));
         let requests = (0..3 * THREADS_MAX).map(|_| {
             let all_here = Arc::clone(&all_here);
-            computing.run(BUDGET, async move { all_here.wait().map(|_| Response::default()).await }.boxed())
+            computing.run(
+                COMPUTE_BUDGET,
+                async move { all_here.wait().map(|_| Response::default()).await }.boxed(),
+            )
         });
         assert!(join_all(requests).await.iter().all(|response| response.status() == StatusCode::OK));
     }

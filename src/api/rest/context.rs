@@ -1,56 +1,53 @@
 //! The context of a request: the caller, one consistent state, the query and the links of the answer.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::extract::FromRequestParts;
-use http::request;
+use http::{Extensions, request};
 use pd_base::address;
 use pd_domain::access::Access;
-use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation};
+use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation, Rejection};
 use pd_domain::id::{IdKey, ObjectId, UserId};
 use pd_domain::incident::ClosedIncident;
+use pd_domain::incident::{ResolveReason, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::incidents::table::Object;
 use pd_domain::privacy::Viewer;
 use pd_domain::token::Token;
 
 use super::auth::{self, RateLimit};
+use super::body_limit::LargeBodies;
 use super::computing::Computing;
 use super::error::Error;
 use super::links::Links;
 use super::query::Query;
 use crate::deps::Deps;
-use crate::on_call::contact_checks;
-use crate::on_call::oncalls::OnCallCache;
-use crate::routes::Route;
 use crate::view::View;
+use pd_wire::endpoint::Route;
 
 const IDEMPOTENCY_KEY_MAX: usize = 255;
 
 /// The dependencies, and what all requests share.
 #[derive(Debug)]
-pub(crate) struct Api {
-    pub(crate) deps: Deps,
+pub struct Api {
+    pub deps: Deps,
     pub(crate) routes: Vec<Route>,
-    /// Those that need a session.
-    pub(crate) pages: Vec<Route>,
-    pub(crate) live: crate::app::Live,
-    pub(crate) sign_in_limits: crate::sign_in::Limits,
+    pub(crate) large_bodies: LargeBodies,
     pub(crate) rate_limit: RateLimit,
     /// For invalid links in messages, by groups of client addresses.
     pub(crate) invalid_links: RateLimit<u64>,
-    pub(crate) computing: Computing,
-    pub(crate) oncall_cache: OnCallCache,
-    pub(crate) contact_limits: contact_checks::Limits,
+    pub computing: Computing,
+    /// See [`RequestContext::shared`].
+    pub(crate) handler_state: Mutex<Extensions>,
 }
 
-pub(crate) struct RequestContext {
+pub struct RequestContext {
     api: Arc<Api>,
     /// Consistent throughout the request; a command replaces it by the state that includes its result.
-    pub(crate) state: Arc<State>,
-    pub(crate) token: Arc<Token>,
-    pub(crate) query: Query,
-    pub(crate) links: Links,
+    pub state: Arc<State>,
+    pub token: Arc<Token>,
+    pub query: Query,
+    pub links: Links,
     /// The access needed to make this request for other users.
     needed_access: Access,
     from: Option<String>,
@@ -68,16 +65,19 @@ impl FromRequestParts<Arc<Api>> for RequestContext {
         let idempotency_key = match text("idempotency-key") {
             Some(key) if key.len() > IDEMPOTENCY_KEY_MAX => {
                 return Err(Error::invalid(format!(
-                    "Idempotency-Key: longer than {IDEMPOTENCY_KEY_MAX} characters"
+                    "Idempotency-Key: must be at most {IDEMPOTENCY_KEY_MAX} characters"
                 )));
             }
             key => key.filter(|key| !key.is_empty()).map(Arc::from),
         };
+        let route = request.extensions.get::<Route>().copied();
+        let mut query = Query::parse(request.uri.query().unwrap_or(""));
+        query.route = route.filter(|route| !route.summary.is_empty());
         Ok(Self {
             state: api.deps.incidents.borrow().clone(),
             token,
-            needed_access: request.extensions.get::<Route>().map_or(Access::Administer, |route| route.access),
-            query: Query::parse(request.uri.query().unwrap_or("")),
+            needed_access: route.map_or(Access::Administer, |route| route.access),
+            query,
             links: Links::of(&api.deps.settings, &request.uri, &request.headers),
             from: text("from").filter(|from| !from.is_empty()).map(str::to_owned),
             requester: None,
@@ -88,16 +88,18 @@ impl FromRequestParts<Arc<Api>> for RequestContext {
 }
 
 impl RequestContext {
-    /// Shifts that were rendered for earlier pages of `/oncalls`.
-    pub(crate) fn oncall_cache(&self) -> &OnCallCache {
-        &self.api.oncall_cache
+    /// The server's one `T`, created on first use. Handlers keep caches and limits here, so that this module need not
+    /// know their types.
+    pub(crate) fn shared<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        let mut all = self.api.handler_state.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(all.get_or_insert_default::<Arc<T>>())
     }
 
-    pub(crate) fn contact_limits(&self) -> &contact_checks::Limits {
-        &self.api.contact_limits
+    pub(crate) fn large_bodies(&self) -> &LargeBodies {
+        &self.api.large_bodies
     }
 
-    pub(crate) fn deps(&self) -> &Deps {
+    pub fn deps(&self) -> &Deps {
         &self.api.deps
     }
 
@@ -107,12 +109,12 @@ impl RequestContext {
     }
 
     /// A view with the current names of objects.
-    pub(crate) fn view(&self) -> Result<View<'_>, Error> {
+    pub fn view(&self) -> Result<View<'_>, Error> {
         self.view_of(None)
     }
 
     /// A view of an archived incident, with the names that were stored with it.
-    pub(crate) fn view_of<'a>(&'a self, closed: Option<&'a ClosedIncident>) -> Result<View<'a>, Error> {
+    pub fn view_of<'a>(&'a self, closed: Option<&'a ClosedIncident>) -> Result<View<'a>, Error> {
         let deps = self.deps();
         let on_call = deps.settings.on_call_contacts.then(|| (&*self.state, deps.clock.now()));
         let viewer = Viewer::new(self.access(), self.token.user, on_call);
@@ -121,7 +123,7 @@ impl RequestContext {
     }
 
     /// The object with this id. An invalid id is answered like an unknown one, with 404.
-    pub(crate) fn object<T: Object>(&self, id: &str) -> Result<Arc<T>, Error> {
+    pub fn object<T: Object>(&self, id: &str) -> Result<Arc<T>, Error> {
         let key = id.parse::<ObjectId>().ok().map(T::Id::from);
         let object = key.and_then(|key| T::table(&self.state).get(&key)).cloned();
         object.ok_or_else(|| Error::unknown_id(T::KIND.names().label, id))
@@ -142,8 +144,8 @@ impl RequestContext {
         Ok(Actor { user, token: Some(self.token.id) })
     }
 
-    pub(crate) fn access(&self) -> Access {
-        Access::current(&self.state, &self.token)
+    pub fn access(&self) -> Access {
+        self.token.access(&self.state)
     }
 
     /// Whether the caller may make this request for every user, not only for itself.
@@ -152,7 +154,7 @@ impl RequestContext {
     }
 
     /// Fails unless the caller may make this request for every user, or `whose` is the caller's own user.
-    pub(crate) fn require_permission_for(&self, whose: Option<UserId>) -> Result<(), Error> {
+    pub fn require_permission_for(&self, whose: Option<UserId>) -> Result<(), Error> {
         if self.may_act_for_others() || (whose.is_some() && whose == self.token.user) {
             return Ok(());
         }
@@ -177,12 +179,8 @@ impl RequestContext {
     }
 
     /// Submits a command. Afterwards [`Self::state`] includes its changes. `subject` is the id in the path, if there is
-    /// one: see [`Error::rejected`].
-    pub(crate) async fn submit(
-        &mut self,
-        ask: Operation,
-        subject: Option<&str>,
-    ) -> Result<CommandOutput, Error> {
+    /// one: see `Error::rejected`.
+    pub async fn submit(&mut self, ask: Operation, subject: Option<&str>) -> Result<CommandOutput, Error> {
         let key = self.idempotency_key.clone();
         self.submit_with_key(key, ask, subject).await
     }
@@ -218,7 +216,18 @@ impl RequestContext {
         self.state = state;
         match verdict {
             CommandResult::Done(done) => Ok(done),
-            CommandResult::Rejected(rejection) => Err(Error::rejected(rejection, subject)),
+            CommandResult::Rejected(rejection) => Err(self.explain_rejection(rejection, subject)),
         }
+    }
+
+    /// "Already resolved" would sound like the all-clear for an incident that continues in another.
+    fn explain_rejection(&self, rejection: Rejection, subject: Option<&str>) -> Error {
+        if let Rejection::AlreadyResolved { number } = rejection
+            && let Some(incident) = self.state.incidents.get(&number)
+            && let Status::Resolved { reason: ResolveReason::Merged { into }, .. } = incident.status
+        {
+            return Error::already_resolved(format!("incident #{number} was merged into #{into}"));
+        }
+        Error::rejected(rejection, subject)
     }
 }

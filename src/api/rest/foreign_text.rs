@@ -64,8 +64,10 @@ pub(crate) async fn mark_response(answer: Response) -> Response {
     let (mut head, body) = answer.into_parts();
     let bytes = if body.size_hint().exact().is_some() { body.collect().await.ok() } else { None };
     let Some(mut value) = bytes.and_then(|it| serde_json::from_slice(&it.to_bytes()).ok()) else {
-        return Error::denied("an agent's token reads only what can be marked, and this cannot")
-            .into_response();
+        return Error::denied(
+            "agent tokens cannot read this response because its untrusted text cannot be labeled",
+        )
+        .into_response();
     };
     mark(&mut value, false);
     head.headers.remove(header::CONTENT_LENGTH);

@@ -1,7 +1,10 @@
 //! Pages of objects of one kind, in the order of the table's indices: nothing is sorted for a page.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pd_domain::id::{ObjectId, TeamId};
+use pd_domain::incidents::state::State;
 use pd_domain::incidents::table::{Object, Table};
 use pd_wire::rest::envelope::Page;
 
@@ -50,4 +53,28 @@ pub(crate) fn list_page<'a, T: Object>(
     let is_wanted = |id: &T::Id| filter.is_none_or(|filter| table.get(id).is_some_and(|it| filter(it)));
     let (ids, page) = ask.take_page(ids.filter(is_wanted));
     (ids.into_iter().filter_map(|id| table.get(&id)).collect(), page)
+}
+
+/// The filter `team_ids[]` of a list; without it everything matches.
+pub(crate) struct TeamFilter(Option<BTreeSet<ObjectId>>);
+
+impl TeamFilter {
+    /// Unknown teams match nothing.
+    pub(crate) fn parse(query: &Query, state: &State) -> Result<Self, Error> {
+        let ids: Vec<TeamId> = query.parse_all("team_ids", "a team ID")?;
+        if ids.is_empty() {
+            return Ok(Self(None));
+        }
+        let teams = ids.iter().filter_map(|id| state.teams.get(id));
+        Ok(Self(Some(teams.flat_map(|team| team.references()).collect())))
+    }
+
+    pub(crate) fn is_set(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Whether one of the teams has this user, policy or schedule.
+    pub(crate) fn matches(&self, id: impl Into<ObjectId>) -> bool {
+        self.0.as_ref().is_none_or(|theirs| theirs.contains(&id.into()))
+    }
 }

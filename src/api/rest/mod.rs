@@ -1,17 +1,17 @@
-//! What all resources share: the caller, the query, the body, errors and answers.
+//! What all handlers share: the request context, authentication, bodies and lists.
 
-pub(crate) mod auth;
-pub(crate) mod body;
-pub(crate) mod computing;
-pub(crate) mod context;
-pub(crate) mod error;
-pub(crate) mod fields;
+pub mod auth;
+pub mod body;
+pub mod body_limit;
+pub mod computing;
+pub mod context;
 pub(crate) mod foreign_text;
-pub(crate) mod links;
 pub(crate) mod listing;
 pub(crate) mod paths;
-pub(crate) mod query;
-pub(crate) mod redaction;
-pub(crate) mod reply;
+pub(crate) mod ranges;
+pub mod redaction;
 pub(crate) mod resource;
-pub(crate) mod token_uses;
+
+// Handlers find everything about a request in one place. These are a layer lower because `view` needs them too.
+pub(crate) use crate::protocol::fields;
+pub use crate::protocol::{error, links, query, reply};

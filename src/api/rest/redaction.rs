@@ -7,7 +7,6 @@ use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::header;
 use http_body_util::BodyExt as _;
-use pd_domain::access::Access;
 use pd_domain::privacy::{PrivateData, Relation, hide_keys, is_visible};
 use pd_domain::token::Token;
 
@@ -15,7 +14,7 @@ use super::context::Api;
 use super::error::Error;
 
 /// The answer as this token may see it.
-pub(crate) async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, answer: Response) -> Response {
+pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, answer: Response) -> Response {
     if may_see_keys(api, token) {
         return answer;
     }
@@ -30,7 +29,7 @@ pub(crate) async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, answer: 
         return Response::from_parts(head, Body::new(body));
     }
     let Ok(text) = body.collect().await else {
-        return Error::internal("an answer could not be read").into_response();
+        return Error::internal("failed to read the response body").into_response();
     };
     let text = text.to_bytes();
     let shown = redact(api, text.clone());
@@ -41,10 +40,10 @@ pub(crate) async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, answer: 
 }
 
 fn may_see_keys(api: &Api, token: &Token) -> bool {
-    is_visible(PrivateData::Key, Access::current(&api.deps.incidents.borrow(), token), Relation::Other)
+    is_visible(PrivateData::Key, token.access(&api.deps.incidents.borrow()), Relation::Other)
 }
 
-pub(crate) fn redact(api: &Api, text: Bytes) -> Bytes {
+pub fn redact(api: &Api, text: Bytes) -> Bytes {
     let state = Arc::clone(&api.deps.incidents.borrow());
     hide_keys(&state, &text).map_or(text, Bytes::from)
 }

@@ -1,19 +1,15 @@
 //! What clients can do with every kind of configuration object: list, get, create, update and delete.
 
-use axum::extract::Path;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::incidents::table::Object;
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::envelope::{Named, One};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::body::Body;
 use super::context::RequestContext;
 use super::error::{Error, Reply};
 use super::listing::{Filter, Order, list_page};
-use super::reply;
-use crate::routes::Routes;
 use crate::view::View;
 
 /// A kind of object that clients can read and delete.
@@ -48,17 +44,7 @@ pub(crate) trait Editable: Resource {
     fn edit(cx: &RequestContext, old: Option<&Self>, body: Self::Body) -> Result<Operation, Error>;
 }
 
-/// The routes of a kind that everybody may read and managers may change.
-pub(crate) fn routes<T: Editable>(all: &'static str, one: &'static str) -> Routes {
-    Routes::default()
-        .get(all, Observe, list::<T>)
-        .post(all, Configure, create::<T>)
-        .get(one, Observe, get::<T>)
-        .put(one, Configure, update::<T>)
-        .delete(one, Configure, delete::<T>)
-}
-
-pub(crate) async fn list<T: Resource>(cx: RequestContext) -> Reply {
+pub(crate) async fn list<T: Resource>(cx: RequestContext) -> Reply<Paged<T::Shown>> {
     let (mut shown, page) = {
         let filter = T::filter(&cx)?;
         let order = if T::SORTABLE { Order::parse(&cx.query, T::ORDER)? } else { T::ORDER };
@@ -67,33 +53,36 @@ pub(crate) async fn list<T: Resource>(cx: RequestContext) -> Reply {
         (found.into_iter().map(|object| object.show(&view)).collect::<Result<Vec<_>, _>>()?, page)
     };
     T::add_archived(&cx, &mut shown).await;
-    reply::paged(shown, page)
+    Ok(Paged::new(shown, page))
 }
 
-pub(crate) async fn get<T: Resource>(cx: RequestContext, Path(id): Path<String>) -> Reply {
-    reply::one(shown::<T>(&cx, &id).await?)
+pub(crate) async fn get<T: Resource>(cx: RequestContext, id: String) -> Reply<One<T::Shown>> {
+    Ok(One(shown::<T>(&cx, &id).await?))
 }
 
-pub(crate) async fn create<T: Editable>(mut cx: RequestContext, Body(One(new)): Body<One<T::Body>>) -> Reply {
+pub(crate) async fn create<T: Editable>(
+    mut cx: RequestContext,
+    One(new): One<T::Body>,
+) -> Reply<One<T::Shown>> {
     let operation = T::edit(&cx, None, new)?;
     let id = cx.submit_new(operation, None, T::KIND.names().label).await?;
-    reply::created(shown::<T>(&cx, id.as_str()).await?)
+    Ok(One(shown::<T>(&cx, id.as_str()).await?))
 }
 
 pub(crate) async fn update<T: Editable>(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(update)): Body<One<T::Body>>,
-) -> Reply {
+    id: String,
+    One(update): One<T::Body>,
+) -> Reply<One<T::Shown>> {
     let operation = T::edit(&cx, Some(&*cx.object::<T>(&id)?), update)?;
     cx.submit(operation, Some(&id)).await?;
-    reply::one(shown::<T>(&cx, &id).await?)
+    Ok(One(shown::<T>(&cx, &id).await?))
 }
 
-pub(crate) async fn delete<T: Resource>(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+pub(crate) async fn delete<T: Resource>(mut cx: RequestContext, id: String) -> Reply<()> {
     let key = cx.object::<T>(&id)?.id();
     cx.submit(T::DELETE(key), Some(&id)).await?;
-    reply::no_content()
+    Ok(())
 }
 
 async fn shown<T: Resource>(cx: &RequestContext, id: &str) -> Result<T::Shown, Error> {

@@ -4,27 +4,25 @@ use std::time::Duration;
 
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::Administer;
 use pd_domain::command::Operation;
 use pd_domain::format;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::status::{Format, Process, ProcessReport, upgrade_blocker};
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
 
 /// How long the store may take to list the servers.
 const PEER_REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().put("/format", Administer, enable)
+    Routes::default().add(endpoints::SET_FORMAT, enable)
 }
 
 /// Allows entries and snapshots in this format, if every process can read it. This cannot be undone.
-async fn enable(mut cx: RequestContext, Body(One(wanted)): Body<One<Format>>) -> Reply {
+async fn enable(mut cx: RequestContext, One(wanted): One<Format>) -> Reply<One<Format>> {
     let parts = cx.deps();
     let process = parts.process.borrow().clone();
     let mut peers = parts.peers.clone();
@@ -41,7 +39,7 @@ async fn enable(mut cx: RequestContext, Body(One(wanted)): Body<One<Format>>) ->
     let peers = peers.borrow().clone();
     format_blocker(wanted.version, &process, &peers, parts.clock.now()).map_or(Ok(()), Err)?;
     cx.submit(Operation::EnableFormat { format: wanted.version }, None).await?;
-    reply::one(Format { version: format::of(cx.state.format) })
+    Ok(One(Format { version: format::of(cx.state.format) }))
 }
 
 /// The error if a process cannot read this format, or if there may be processes that are not known yet.

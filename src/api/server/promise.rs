@@ -4,37 +4,38 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use pd_domain::access::Access::Observe;
-use pd_domain::activity::{AwayCause, Lapse, LapseKind};
+use pd_domain::activity::{AwayCause, Lapse, LapseKind, hour_of};
 use pd_domain::analysis::report::promise::{FirstPage, MissCause, MissedPage, first_page, intake};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::UnreachedReason;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::report::{Miss, Promise};
 
 use crate::incidents::history;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Reply;
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
+use crate::view::timeline_text::channel_name;
 
 /// Missed pages that are listed; all are counted.
 const LISTED_MAX: usize = 5_000;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/reports/promise", Observe, report).computes()
+    Routes::default().add(endpoints::REPORT_SLO, report)
 }
 
-async fn report(cx: RequestContext) -> Reply {
+async fn report(cx: RequestContext) -> Reply<One<Promise>> {
     cx.deps().recorder.catch_up().await;
     let (range, now, view) = (history::range(&cx)?, cx.deps().clock.now(), cx.view()?);
     let latest = Arc::clone(&cx.deps().incidents.borrow());
     let served = intake(&latest.ledger, range);
-    let mut misses: Vec<Miss> = served.lapses.iter().map(|it| lapse(it)).collect();
+    let mut misses: Vec<Miss> = merge_outages(&served.lapses).iter().map(lapse).collect();
     let (mut in_time, mut missed) = (0, 0);
     let mut incidents = history::incidents(&cx, range).await?;
     while let Some(found) = incidents.try_next().await? {
-        match first_page(&cx.state, found.incident(), now) {
+        match first_page(&latest, found.incident(), now) {
             FirstPage::NotOwed | FirstPage::Open => {}
             FirstPage::InTime => in_time += 1,
             FirstPage::Missed(page) => {
@@ -48,46 +49,109 @@ async fn report(cx: RequestContext) -> Reply {
     misses.sort_by(|one, other| one.at.cmp(&other.at));
     let mut notes = Vec::new();
     match latest.ledger.covered {
-        None => notes.push("events and time away are recorded only after `pd store upgrade`".to_owned()),
+        None => notes.push("event counts and downtime are only recorded after `pd store upgrade`".to_owned()),
         Some(covered) if covered.start > range.start => {
-            notes.push(format!("events and time away are known since {}", covered.start.to_iso()));
+            notes.push(format!(
+                "event counts and downtime have been recorded since {}",
+                view.time(covered.start)
+            ));
         }
         Some(_) => {}
     }
+    let counted_from = hour_of(range.start);
+    if counted_from < range.start && latest.ledger.accepted.contains_key(&counted_from) {
+        notes.push(format!(
+            "events are counted by the hour, so the counts start at {}",
+            view.time(counted_from)
+        ));
+    }
     notes.extend((missed > LISTED_MAX).then(|| format!("only the first {LISTED_MAX} late pages are listed")));
+    if !served.is_complete() {
+        notes.push("events sent during an outage may be missing from the counts".to_owned());
+    }
     let pages = in_time + missed as u64;
-    reply::one(Promise {
+    Ok(One(Promise {
         since: range.start.to_iso(),
         until: range.end.to_iso(),
         events_accepted: served.accepted,
         events_refused: served.refused,
+        counts_incomplete: !served.is_complete(),
         accepted_share: share(served.accepted, served.accepted + served.refused),
         urgent_first_pages: pages,
         pages_in_time: in_time,
         in_time_share: share(in_time, pages),
+        outage_pages: served.lapses.iter().map(|lapse| outage_pages(lapse)).sum(),
         away_seconds: served.away.as_secs_f64(),
         misses,
         notes,
-    })
+    }))
+}
+
+fn outage_pages(lapse: &Lapse) -> u64 {
+    if let LapseKind::Buffered { outage_pages, .. } = lapse.kind { outage_pages } else { 0 }
 }
 
 fn share(part: u64, all: u64) -> Option<f64> {
     (all > 0).then(|| part as f64 / all as f64)
 }
 
+/// Each server records the same outage.
+fn merge_outages(lapses: &[&Lapse]) -> Vec<Lapse> {
+    let mut merged: Vec<Lapse> = Vec::new();
+    for &lapse in lapses {
+        let is_same = |known: &&mut Lapse| {
+            let overlaps = known.span.start <= lapse.span.end && lapse.span.start <= known.span.end;
+            // Servers may give different reasons for the same store outage.
+            let is_same_kind = match (&known.kind, &lapse.kind) {
+                (LapseKind::Unavailable { .. }, LapseKind::Unavailable { .. }) => true,
+                (one, other) => one == other,
+            };
+            overlaps && lapse.kind.is_outage() && is_same_kind
+        };
+        match merged.iter_mut().rev().find(is_same) {
+            Some(known) => {
+                known.span.start = known.span.start.min(lapse.span.start);
+                known.span.end = known.span.end.max(lapse.span.end);
+            }
+            None => merged.push(lapse.clone()),
+        }
+    }
+    merged
+}
+
 fn lapse(lapse: &Lapse) -> Miss {
     let (kind, summary, cause) = match &lapse.kind {
         LapseKind::Away(cause) => {
             let cause = match cause {
-                AwayCause::Stopped => "it was stopped",
-                AwayCause::Crashed => "it was killed, it crashed, or its machine failed",
-                AwayCause::Unknown => "no process ran, and none has left a reason",
+                AwayCause::Stopped => "the server was stopped",
+                AwayCause::Crashed => "the server was killed or crashed, or its host failed",
+                AwayCause::Unknown => "no server was running; cause unknown",
             };
-            ("away", "the server was away".to_owned(), cause.to_owned())
+            ("away", "the server was down".to_owned(), cause.to_owned())
         }
         LapseKind::Refused { count, reason, cause: _ } => {
             let requests = if *count == 1 { "request" } else { "requests" };
-            ("events_refused", format!("{} refused {count} {requests}", lapse.node), reason.to_string())
+            ("events_refused", format!("{} rejected {count} {requests}", lapse.node), reason.to_string())
+        }
+        LapseKind::Unavailable { reason } => {
+            ("unavailable", "no server could store events".to_owned(), reason.to_string())
+        }
+        LapseKind::Buffered { events, outage_pages } => {
+            let plural = |count: &u64| if *count == 1 { "" } else { "s" };
+            let summary = format!(
+                "{} buffered {events} event{} and sent {outage_pages} outage page{}",
+                lapse.node,
+                plural(events),
+                plural(outage_pages)
+            );
+            ("buffered", summary, delay_cause(&lapse.kind).to_owned())
+        }
+        LapseKind::DataLoss => {
+            let cause = "the database was restored from a backup, or recovered after it lost data";
+            ("data_loss", "accepted events may have been lost".to_owned(), cause.to_owned())
+        }
+        LapseKind::Stalled | LapseKind::Failover => {
+            ("delay", "paging was delayed".to_owned(), delay_cause(&lapse.kind).to_owned())
         }
     };
     let seconds = Some(lapse.span.end.since(lapse.span.start).as_secs_f64());
@@ -101,26 +165,44 @@ fn lapse(lapse: &Lapse) -> Miss {
     }
 }
 
+fn delay_cause(kind: &LapseKind) -> &'static str {
+    match kind {
+        LapseKind::Away(_) => "the server was down",
+        LapseKind::Refused { .. } => "the server was overloaded",
+        LapseKind::Unavailable { .. } | LapseKind::Buffered { .. } => "the database was unavailable",
+        LapseKind::Stalled => "the server was stalled",
+        LapseKind::Failover => "a server failed or restarted, and another had to take over",
+        LapseKind::DataLoss => "the database was restored or recovered",
+    }
+}
+
 fn missed_page(view: &View<'_>, number: IncidentNumber, page: &MissedPage) -> Miss {
     let cause = match &page.cause {
         MissCause::DecidedLate(waited) => {
-            format!("its event waited {:.1} s: the server was away or behind", waited.as_secs_f64())
+            format!(
+                "the event was queued for {:.1} s: the server was down or had a backlog",
+                waited.as_secs_f64()
+            )
         }
-        MissCause::Failed { channel, reason } => format!("{} failed: {reason}", channel.log_name()),
+        MissCause::Failed { channel, reason } => format!("{} failed: {reason}", channel_name(*channel)),
         MissCause::Unconfirmed { channel, reason } => {
-            format!("{} is unconfirmed: {reason}", channel.log_name())
+            format!("{} delivery is unconfirmed: {reason}", channel_name(*channel))
         }
         MissCause::NobodyReached(UnreachedReason::NobodyOnCall) => "nobody was on call".to_owned(),
         MissCause::NobodyReached(UnreachedReason::NoContactMethod) => {
             "nobody on call had a contact method".to_owned()
         }
         MissCause::NobodyReached(UnreachedReason::EveryMessageFailed) => {
-            "no provider took a message".to_owned()
+            "no provider accepted a notification".to_owned()
         }
         MissCause::RuleWaits { user, delay } => {
-            format!("the first notification rule of {} waits {} s", view.name(*user), delay.as_secs())
+            format!("{}'s first notification rule has a {} s delay", view.name(*user), delay.as_secs())
         }
-        MissCause::Waited => "the message waited for its provider, or was bundled with others".to_owned(),
+        MissCause::Lapse(kind) => delay_cause(kind).to_owned(),
+        MissCause::OutagePage => {
+            "the database was unavailable, so the first notification was an outage page".to_owned()
+        }
+        MissCause::Waited => "the notification was delayed by its provider or by bundling".to_owned(),
     };
     Miss {
         at: page.owed_at.to_iso_millis(),
@@ -129,7 +211,7 @@ fn missed_page(view: &View<'_>, number: IncidentNumber, page: &MissedPage) -> Mi
         incident_number: Some(number.get()),
         summary: format!(
             "#{number} {}",
-            if page.took.is_some() { "was paged late" } else { "has no confirmed page" }
+            if page.took.is_some() { "was paged late" } else { "had no confirmed page delivery" }
         ),
         cause,
     }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use axum::extract::State as Extract;
 use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri, header};
-use pd_domain::access::Access::Observe;
 use pd_domain::format;
 use pd_domain::incidents::state::{OpenCount, State};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
 use pd_wire::status::{Door, IncidentCounts, Quarantine, Quarantined, Status};
 
 use crate::deps::Deps;
@@ -19,7 +20,7 @@ use crate::routes::Routes;
 const QUARANTINED_MAX: usize = 10;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/status", Observe, status)
+    Routes::default().add(endpoints::GET_STATUS, status)
 }
 
 /// `GET /health`, for everybody. With `?check=intake`, the status code only says whether events are accepted.
@@ -37,8 +38,8 @@ pub(crate) async fn metrics(Extract(api): Extract<Arc<Api>>) -> Response {
     ([(header::CONTENT_TYPE, form)], (api.deps.metrics)()).into_response()
 }
 
-async fn status(cx: RequestContext) -> Reply {
-    reply::one(report(cx.deps(), &cx.state))
+async fn status(cx: RequestContext) -> Reply<One<Status>> {
+    Ok(One(report(cx.deps(), &cx.state)))
 }
 
 pub(crate) fn report(parts: &Deps, state: &State) -> Status {

@@ -2,51 +2,51 @@
 
 use std::cmp::Reverse;
 
-use axum::extract::Path;
-use pd_domain::access::Access::Observe;
 use pd_domain::change_event::{ChangeEvent, related};
 use pd_domain::id::{IntegrationId, ServiceId, TeamId};
 use pd_domain::service::Service;
+use pd_wire::endpoints;
 use pd_wire::rest::change_event as wire;
+use pd_wire::rest::envelope::Many;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/change_events", Observe, async |cx: RequestContext| list(&cx, None))
-        .get("/change_events/{id}", Observe, get)
-        .get("/services/{id}/change_events", Observe, of_service)
-        .get("/incidents/{id}/related_change_events", Observe, of_incident)
+        .add(endpoints::LIST_CHANGE_EVENTS, async |cx: RequestContext| list(&cx, None))
+        .add(endpoints::GET_CHANGE_EVENT, get)
+        .add(endpoints::LIST_SERVICE_CHANGE_EVENTS, of_service)
+        .add(endpoints::LIST_RELATED_CHANGE_EVENTS, of_incident)
 }
 
-async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn get(cx: RequestContext, id: String) -> Reply<One<wire::ChangeEvent>> {
     let wanted = id.parse().ok();
     let found = cx.state.change_events.values().flatten().find(|it| Some(it.id) == wanted);
-    reply::one(show(&cx.view()?, found.ok_or_else(|| Error::unknown_id("change event", &id))?))
+    Ok(One(show(&cx.view()?, found.ok_or_else(|| Error::unknown_id("change event", &id))?)))
 }
 
-async fn of_service(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn of_service(cx: RequestContext, id: String) -> Reply<Paged<wire::ChangeEvent>> {
     list(&cx, Some(cx.object::<Service>(&id)?.id))
 }
 
-async fn of_incident(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn of_incident(cx: RequestContext, id: String) -> Reply<Many<wire::ChangeEvent>> {
     let found = cx.find(&id).await?;
     let (incident, view) = (found.incident(), cx.view()?);
-    reply::many(
+    Ok(Many(
         related(&cx.state, incident.service, incident.created_at).iter().map(|it| show(&view, it)).collect(),
-    )
+    ))
 }
 
 /// The latest first.
-fn list(cx: &RequestContext, service: Option<ServiceId>) -> Reply {
+fn list(cx: &RequestContext, service: Option<ServiceId>) -> Reply<Paged<wire::ChangeEvent>> {
     let (since, until, state) = (cx.query.time("since")?, cx.query.time("until")?, &cx.state);
-    let integrations: Vec<IntegrationId> =
-        cx.query.parse_all("integration_ids", "the id of an integration")?;
-    let teams: Vec<TeamId> = cx.query.parse_all("team_ids", "the id of a team")?;
+    let integrations: Vec<IntegrationId> = cx.query.parse_all("integration_ids", "an integration ID")?;
+    let teams: Vec<TeamId> = cx.query.parse_all("team_ids", "a team ID")?;
     let of_teams = |it: &Service| {
         teams.is_empty() || state.teams.referrers(it.escalation_policy).any(|it| teams.contains(&it.id))
     };
@@ -56,7 +56,7 @@ fn list(cx: &RequestContext, service: Option<ServiceId>) -> Reply {
     all.retain(|it| integrations.is_empty() || integrations.contains(&it.integration));
     all.sort_by_key(|it| Reverse(it.at));
     let ((shown, page), view) = (cx.query.page()?.take_page(all), cx.view()?);
-    reply::paged(shown.into_iter().map(|it| show(&view, it)).collect(), page)
+    Ok(Paged::new(shown.into_iter().map(|it| show(&view, it)).collect(), page))
 }
 
 fn show(view: &View<'_>, change: &ChangeEvent) -> wire::ChangeEvent {

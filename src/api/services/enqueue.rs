@@ -4,10 +4,10 @@
 use axum::extract::{Path, Request};
 use http::{HeaderValue, Method, Uri, header};
 use pd_base::kind::EVENTS_V2;
-use pd_domain::access::Access::Respond;
 use pd_domain::incidents::state::State;
 use pd_domain::privacy::{key_of, placeholder_id};
 use pd_domain::service::Service;
+use pd_wire::endpoints;
 use tower::ServiceExt as _;
 
 use crate::rest::context::RequestContext;
@@ -15,7 +15,7 @@ use crate::rest::error::{Error, Reply};
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/services/{id}/events", Respond, enqueue)
+    Routes::default().add_raw(endpoints::SEND_SERVICE_EVENT, enqueue)
 }
 
 /// The body and the answer are those of `/v2/enqueue`.
@@ -23,7 +23,7 @@ async fn enqueue(cx: RequestContext, Path(id): Path<String>, asked: Request) -> 
     let service = cx.object::<Service>(&id)?;
     let integration = service.integrations.iter().min_by_key(|it| &*it.kind != EVENTS_V2);
     let integration = integration.ok_or_else(|| {
-        Error::invalid(format!("the service `{}` has no integration that takes events", service.name))
+        Error::invalid(format!("service `{}` has no integration that accepts events", service.name))
     })?;
     let key = HeaderValue::from_str(integration.routing_key.as_str())
         .map_err(|error| Error::internal(error.to_string()))?;

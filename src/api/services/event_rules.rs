@@ -2,55 +2,52 @@
 
 use std::time::Duration;
 
-use axum::extract::Path;
 use pd_base::kind::Kind;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::event::Severity;
 use pd_domain::expression::{Condition, Template};
 use pd_domain::id::PriorityId;
 use pd_domain::rule::{Actions, Rule, RuleRef, RuleScope};
 use pd_domain::service::Service;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::Many;
 use pd_wire::rest::event_rule::{EventRule, RuleActions, RuleCounts};
 use pd_wire::rest::reference::ReferenceInput;
 
 use crate::as_code::replaced_fields;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_of, variant_of};
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
 
 /// Additions of `pd`. `PUT` replaces the list.
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/event_rules", Observe, global)
-        .put("/event_rules", Configure, set_global)
-        .get("/services/{id}/event_rules", Observe, of_service)
-        .put("/services/{id}/event_rules", Configure, set_of_service)
+        .add(endpoints::LIST_GLOBAL_RULES, global)
+        .add(endpoints::SET_GLOBAL_RULES, set_global)
+        .add(endpoints::LIST_SERVICE_RULES, of_service)
+        .add(endpoints::SET_SERVICE_RULES, set_of_service)
 }
 
-async fn global(cx: RequestContext) -> Reply {
+async fn global(cx: RequestContext) -> Reply<Many<EventRule>> {
     show(&cx, RuleScope::Global)
 }
 
-async fn set_global(mut cx: RequestContext, Body(Many(rules)): Body<Many<EventRule>>) -> Reply {
+async fn set_global(mut cx: RequestContext, Many(rules): Many<EventRule>) -> Reply<Many<EventRule>> {
     set(&mut cx, RuleScope::Global, rules, None).await
 }
 
-async fn of_service(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn of_service(cx: RequestContext, id: String) -> Reply<Many<EventRule>> {
     let service = cx.object::<Service>(&id)?.id;
     show(&cx, RuleScope::Service(service))
 }
 
 async fn set_of_service(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(Many(rules)): Body<Many<EventRule>>,
-) -> Reply {
+    id: String,
+    Many(rules): Many<EventRule>,
+) -> Reply<Many<EventRule>> {
     let service = cx.object::<Service>(&id)?.id;
     set(&mut cx, RuleScope::Service(service), rules, Some(&id)).await
 }
@@ -60,17 +57,17 @@ async fn set(
     scope: RuleScope,
     rules: Vec<EventRule>,
     subject: Option<&str>,
-) -> Reply {
+) -> Reply<Many<EventRule>> {
     let read = |(index, rule): (usize, EventRule)| rule_of(cx, index, rule);
     let rules = rules.into_iter().enumerate().map(read).collect::<Result<Vec<_>, _>>()?;
     cx.submit(Operation::SetRules { scope, rules }, subject).await?;
     show(cx, scope)
 }
 
-fn show(cx: &RequestContext, scope: RuleScope) -> Reply {
+fn show(cx: &RequestContext, scope: RuleScope) -> Reply<Many<EventRule>> {
     let view = cx.view()?;
     let rules = cx.state.rules.get(&scope).map(|rules| rules.as_slice()).unwrap_or_default();
-    reply::many(rules.iter().map(|rule| show_rule(&view, scope, rule)).collect())
+    Ok(Many(rules.iter().map(|rule| show_rule(&view, scope, rule)).collect()))
 }
 
 /// With the number of effects that no incident shows.
@@ -126,7 +123,7 @@ fn actions(cx: &RequestContext, path: &str, actions: RuleActions) -> Result<Acti
     if let Some(priority) = priority
         && cx.view()?.priority(priority).is_none()
     {
-        return Err(Error::invalid(format!("{path}.priority: no priority with the id {priority}")));
+        return Err(Error::invalid(format!("{path}.priority: priority {priority} not found")));
     }
     let severity = severity.map(|text| variant_of(&format!("{path}.severity"), &text, Severity::as_str));
     Ok(Actions {
@@ -136,7 +133,7 @@ fn actions(cx: &RequestContext, path: &str, actions: RuleActions) -> Result<Acti
         route: route_to.map(|it| id_of(&format!("{path}.route_to"), &it)).transpose()?,
         severity: severity.transpose()?,
         priority,
-        set: replaced_fields(&set, "severity has its own action")
+        set: replaced_fields(&set, "use the `severity` action to set the severity")
             .map_err(|error| Error::invalid(format!("{path}.set: {error}")))?,
         note: note.as_deref().map(Template::new),
     })

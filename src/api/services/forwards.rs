@@ -5,6 +5,7 @@ use pd_domain::command::Operation;
 use pd_domain::forward::Forward;
 use pd_domain::forward::queue::BACKLOG_AGE_MAX;
 use pd_domain::id::ObjectId;
+use pd_wire::endpoints;
 use pd_wire::rest::forward as wire;
 use pd_wire::rest::forward::ForwardSettings;
 use pd_wire::rest::reference::Reference;
@@ -20,7 +21,12 @@ use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
-    resource::routes::<Forward>("/forwards", "/forwards/{id}")
+    Routes::default()
+        .add(endpoints::LIST_FORWARDS, resource::list::<Forward>)
+        .add(endpoints::CREATE_FORWARD, resource::create::<Forward>)
+        .add(endpoints::GET_FORWARD, resource::get::<Forward>)
+        .add(endpoints::UPDATE_FORWARD, resource::update::<Forward>)
+        .add(endpoints::DELETE_FORWARD, resource::delete::<Forward>)
 }
 
 impl Resource for Forward {
@@ -54,7 +60,7 @@ impl Resource for Forward {
 pub(crate) fn problem(view: &View<'_>, forward: &Forward) -> Option<String> {
     let status = &view.state.forward_queues.get(&forward.id)?.status;
     let skipped = status.last_skipped.as_ref().filter(|(at, _)| view.now.since(*at) < BACKLOG_AGE_MAX);
-    let waiting = status.failure.as_ref().map(|why| format!("events wait: {why}"));
+    let waiting = status.failure.as_ref().map(|why| format!("events are queued: {why}"));
     waiting.or_else(|| skipped.map(|(at, why)| format!("an event was skipped at {}: {why}", view.time(*at))))
 }
 
@@ -64,9 +70,7 @@ impl Editable for Forward {
     fn edit(cx: &RequestContext, old: Option<&Self>, body: ForwardSettings) -> Result<Operation, Error> {
         let service = cx.state.services.with_name(&body.service).next();
         let service = service
-            .ok_or_else(|| {
-                Error::invalid(format!("forward.service: no service is called `{}`", body.service))
-            })?
+            .ok_or_else(|| Error::invalid(format!("forward.service: service `{}` not found", body.service)))?
             .id;
         let new =
             requested_forward(&cx.deps().keyring, &*cx.deps().ids, old, &body).map_err(Error::invalid)?;

@@ -1,33 +1,26 @@
 //! `/alert_grouping_settings`, to read only: one for each service that groups alerts, with the id of the service.
 
-use axum::extract::Path;
-use http::StatusCode;
-use pd_domain::access::Access::Observe;
 use pd_domain::id::ServiceId;
 use pd_domain::service::{Grouping, Service};
+use pd_wire::endpoints;
 use serde_json::{Value, json};
 
-use super::grouping;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::query::PageRequest;
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
+use crate::view::grouping;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/alert_grouping_settings", Observe, list).get(
-        "/alert_grouping_settings/{id}",
-        Observe,
-        get,
-    )
+    Routes::default().add(endpoints::LIST_GROUPING_SETTINGS, list).add(endpoints::GET_GROUPING_SETTING, get)
 }
 
 /// Some clients continue at the cursor `after`, others at an offset. So the cursor is the offset.
-async fn list(cx: RequestContext) -> Reply {
-    let wanted: Vec<ServiceId> = cx.query.parse_all("service_ids", "the id of a service")?;
+async fn list(cx: RequestContext) -> Reply<Value> {
+    let wanted: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
     let (asked, view) = (cx.query.page()?, cx.view()?);
-    let offset = cx.query.parse_all("after", "a cursor of this list")?.pop().unwrap_or(asked.offset);
+    let offset = cx.query.parse_all("after", "a valid cursor for this list")?.pop().unwrap_or(asked.offset);
     let asked = PageRequest { offset, ..asked };
     let services = cx.state.services.by_age().filter(|id| wanted.is_empty() || wanted.contains(id));
     let services = services.filter_map(|id| cx.state.services.get(&id));
@@ -35,14 +28,14 @@ async fn list(cx: RequestContext) -> Reply {
     let mut body = json!(page);
     body["alert_grouping_settings"] = services.iter().filter_map(|service| setting(&view, service)).collect();
     body["after"] = json!(page.more.then(|| asked.end().to_string()));
-    Ok(reply::json(StatusCode::OK, &body))
+    Ok(body)
 }
 
-async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn get(cx: RequestContext, id: String) -> Reply<Value> {
     let view = cx.view()?;
     let found = cx.object::<Service>(&id).ok().and_then(|service| setting(&view, &service));
     let found = found.ok_or_else(|| Error::unknown_id("alert grouping setting", &id))?;
-    Ok(reply::json(StatusCode::OK, &json!({ "alert_grouping_setting": found })))
+    Ok(json!({ "alert_grouping_setting": found }))
 }
 
 fn setting(view: &View<'_>, service: &Service) -> Option<Value> {

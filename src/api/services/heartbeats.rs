@@ -6,6 +6,7 @@ use pd_domain::command::Operation;
 use pd_domain::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
 use pd_domain::id::{HeartbeatId, ServiceId};
 use pd_domain::service::RoutingKey;
+use pd_wire::endpoints;
 use pd_wire::rest::heartbeat as wire;
 use pd_wire::rest::heartbeat::HeartbeatUpdate;
 use pd_wire::rest::reference::Reference;
@@ -20,7 +21,12 @@ use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
-    resource::routes::<Heartbeat>("/heartbeats", "/heartbeats/{id}")
+    Routes::default()
+        .add(endpoints::LIST_HEARTBEATS, resource::list::<Heartbeat>)
+        .add(endpoints::CREATE_HEARTBEAT, resource::create::<Heartbeat>)
+        .add(endpoints::GET_HEARTBEAT, resource::get::<Heartbeat>)
+        .add(endpoints::UPDATE_HEARTBEAT, resource::update::<Heartbeat>)
+        .add(endpoints::DELETE_HEARTBEAT, resource::delete::<Heartbeat>)
 }
 
 impl Resource for Heartbeat {
@@ -51,7 +57,7 @@ impl Resource for Heartbeat {
     }
 
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
-        let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "the id of a service")?;
+        let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
         let query = cx.query.get("query").unwrap_or("");
         Ok(Some(Box::new(move |heartbeat| {
             (services.is_empty() || services.contains(&heartbeat.service)) && contains(&heartbeat.name, query)
@@ -83,7 +89,7 @@ impl Editable for Heartbeat {
                 Ok(Operation::UpdateHeartbeat { id: old.id, change: Box::new(fields) })
             }
             (Some(_), _) => Err(Error::invalid(
-                "heartbeat.service: the service cannot be changed; create another heartbeat",
+                "heartbeat.service: the service cannot be changed; create a new heartbeat instead",
             )),
             (None, Some(service)) => {
                 let mut random = [0; 16];
@@ -92,7 +98,7 @@ impl Editable for Heartbeat {
                 Ok(Operation::CreateHeartbeat(Box::new(new)))
             }
             (None, None) => Err(Error::invalid(
-                "heartbeat.service: missing; name the service whose incident a missed heartbeat opens",
+                "heartbeat.service: required; specify the service to open an incident on when the heartbeat is missed",
             )),
         }
     }

@@ -30,9 +30,9 @@ pub(crate) fn urgency_rule(rule: IncidentUrgencyRule) -> Result<UrgencyRule, Err
 
 fn hours_rule(name: &str, rule: Option<HoursRule>) -> Result<HoursUrgency, Error> {
     let path = format!("service.incident_urgency_rule.{name}");
-    let rule = rule.ok_or_else(|| Error::invalid(format!("{path}: missing; use_support_hours needs it")))?;
+    let rule = rule.ok_or_else(|| Error::invalid(format!("{path}: required for use_support_hours")))?;
     if rule.kind != "constant" {
-        return Err(Error::invalid(format!("{path}.type: `{}` is not constant", rule.kind)));
+        return Err(Error::invalid(format!("{path}.type: expected `constant`, got `{}`", rule.kind)));
     }
     Ok(match rule.urgency {
         RuleUrgency::High => HoursUrgency::High,
@@ -43,7 +43,8 @@ fn hours_rule(name: &str, rule: Option<HoursRule>) -> Result<HoursUrgency, Error
 
 pub(crate) fn support_hours(hours: SupportHours) -> Result<domain::SupportHours, Error> {
     if hours.kind != "fixed_time_per_day" {
-        let error = format!("service.support_hours.type: `{}` is not fixed_time_per_day", hours.kind);
+        let error =
+            format!("service.support_hours.type: expected `fixed_time_per_day`, got `{}`", hours.kind);
         return Err(Error::invalid(error));
     }
     let mut days = hours.days_of_week;
@@ -59,7 +60,7 @@ pub(crate) fn support_hours(hours: SupportHours) -> Result<domain::SupportHours,
 fn seconds_of_day(name: &str, text: &str) -> Result<u32, Error> {
     parse_time_of_day(text).ok_or_else(|| {
         Error::invalid(format!(
-            "service.support_hours.{name}: `{text}` is not a time of the day such as 09:00:00"
+            "service.support_hours.{name}: `{text}` is not a valid time of day; expected a value like 09:00:00"
         ))
     })
 }
@@ -73,14 +74,14 @@ pub(crate) fn scheduled_actions(
 fn scheduled_action(index: usize, action: &ScheduledAction) -> Result<domain::ScheduledAction, Error> {
     let path = format!("service.scheduled_actions[{index}]");
     if action.kind != "urgency_change" {
-        return Err(Error::invalid(format!("{path}.type: `{}` is not urgency_change", action.kind)));
+        return Err(Error::invalid(format!("{path}.type: expected `urgency_change`, got `{}`", action.kind)));
     }
     let at = match (action.at.kind.as_str(), action.at.name.as_str()) {
         ("named_time", "support_hours_start") => Edge::Start,
         ("named_time", "support_hours_end") => Edge::End,
         (kind, name) => {
             return Err(Error::invalid(format!(
-                "{path}.at: `{kind}` `{name}` is not the named_time support_hours_start or support_hours_end"
+                "{path}.at: expected the named_time support_hours_start or support_hours_end, got `{kind}` `{name}`"
             )));
         }
     };

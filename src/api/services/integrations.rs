@@ -3,70 +3,73 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::Path;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::{NewIntegration, Operation};
 use pd_domain::id::IntegrationId;
 use pd_domain::service::{Integration, IntegrationSetup, RoutingKey, Service};
+use pd_domain::vendor::Vendor;
 use pd_senders::instructions::instructions;
+use pd_wire::endpoint::Ids;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::integration as wire;
 use pd_wire::rest::integration::{IntegrationUpdate, KeyReplacement};
 
 use crate::as_code::checked_setup;
-use crate::rest::body::{Bare, Body};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of};
-use crate::rest::reply;
 use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/services/{id}/integrations", Observe, list)
-        .post("/services/{id}/integrations", Configure, create)
-        .get("/services/{id}/integrations/{integration_id}", Observe, get)
-        .get("/services/{id}/integrations/{integration_id}/instructions", Configure, get_instructions)
-        .put("/services/{id}/integrations/{integration_id}", Configure, update)
-        .post("/services/{id}/integrations/{integration_id}/key", Configure, replace_key)
-        .delete("/services/{id}/integrations/{integration_id}", Configure, delete)
+        .add(endpoints::LIST_INTEGRATIONS, list)
+        .add(endpoints::CREATE_INTEGRATION, create)
+        .add(endpoints::GET_INTEGRATION, get)
+        .add(endpoints::GET_INSTRUCTIONS, get_instructions)
+        .add(endpoints::UPDATE_INTEGRATION, update)
+        .add(endpoints::REPLACE_ROUTING_KEY, replace_key)
+        .add(endpoints::DELETE_INTEGRATION, delete)
 }
 
 /// An addition of `pd`.
-async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn list(cx: RequestContext, id: String) -> Reply<Many<wire::Integration>> {
     let service = cx.object::<Service>(&id)?;
     let view = cx.view()?;
-    reply::many(service.integrations.iter().map(|it| view.integration(&service, it)).collect())
+    Ok(Many(service.integrations.iter().map(|it| view.integration(&service, it)).collect()))
 }
 
-async fn get(cx: RequestContext, Path((id, integration_id)): Path<(String, String)>) -> Reply {
-    reply::one(show(&cx, &id, &integration_id)?)
+async fn get(cx: RequestContext, (id, integration_id): Ids) -> Reply<One<wire::Integration>> {
+    Ok(One(show(&cx, &id, &integration_id)?))
 }
 
 /// An addition of `pd`.
-async fn get_instructions(cx: RequestContext, Path((id, integration_id)): Path<(String, String)>) -> Reply {
+async fn get_instructions(cx: RequestContext, (id, integration_id): Ids) -> Reply<One<wire::Instructions>> {
     let (_, it) = find(&cx, &id, &integration_id)?;
     let address = it.mail_address().unwrap_or_default();
-    reply::one(wire::Instructions {
+    Ok(One(wire::Instructions {
         text: instructions(it.sender(), &cx.links.called(""), it.routing_key.as_str(), &address),
-    })
+    }))
 }
 
 async fn create(
     mut cx: RequestContext,
-    Path(id): Path<String>,
-    Body(One(mut new)): Body<One<IntegrationUpdate>>,
-) -> Reply {
-    let (service, kind) = (cx.object::<Service>(&id)?, kind(new.kind)?);
+    id: String,
+    One(mut new): One<IntegrationUpdate>,
+) -> Reply<One<wire::Integration>> {
+    let service = cx.object::<Service>(&id)?;
+    let vendor = new.vendor.map(|vendor| id_of("integration.vendor", &vendor)).transpose()?;
+    let id_key = cx.id_key()?;
+    let kind = kind(new.kind, vendor.and_then(|id| Vendor::with_id(id, id_key)))?;
     if IntegrationKind::of_type(&kind) == IntegrationKind::Email {
         new.settings.integration_email.get_or_insert_with(|| new_address(&cx, &service));
     }
     let key = new.key.map(|key| key.trim().replace('-', "").parse::<RoutingKey>()).transpose();
     let key = key.map_err(|_| {
-        Error::invalid("integration.key: expected 32 letters and digits; hyphens do not count")
+        Error::invalid("integration.key: expected 32 letters and digits (hyphens are ignored)")
     })?;
     let service = service.id;
     let integration = Box::new(NewIntegration {
@@ -74,19 +77,19 @@ async fn create(
         kind: kind.into(),
         routing_key: key.unwrap_or_else(|| RoutingKey::from_random(cx.deps().ids.key())),
         setup: setup(&cx, new.settings, &Settings::default(), new.secret)?,
-        vendor: new.vendor.map(|vendor| id_of("integration.vendor", &vendor)).transpose()?,
+        vendor,
     });
     let made = cx
         .submit_new(Operation::CreateIntegration { service, integration }, Some(&id), "integration")
         .await?;
-    reply::created(show(&cx, &id, made.as_str())?)
+    Ok(One(show(&cx, &id, made.as_str())?))
 }
 
 async fn update(
     mut cx: RequestContext,
-    Path((id, integration_id)): Path<(String, String)>,
-    Bare(Body(One(update))): Bare<IntegrationUpdate>,
-) -> Reply {
+    (id, integration_id): Ids,
+    One(update): One<IntegrationUpdate>,
+) -> Reply<One<wire::Integration>> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let ask = Operation::UpdateIntegration {
         service: service.id,
@@ -95,15 +98,15 @@ async fn update(
         setup: setup(&cx, update.settings, &integration.settings, update.secret)?,
     };
     cx.submit(ask, Some(&integration_id)).await?;
-    reply::one(show(&cx, &id, &integration_id)?)
+    Ok(One(show(&cx, &id, &integration_id)?))
 }
 
 /// An addition of `pd`.
 async fn replace_key(
     mut cx: RequestContext,
-    Path((id, integration_id)): Path<(String, String)>,
-    Body(One(wanted)): Body<One<KeyReplacement>>,
-) -> Reply {
+    (id, integration_id): Ids,
+    One(wanted): One<KeyReplacement>,
+) -> Reply<One<wire::Integration>> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let operation = Operation::ReplaceRoutingKey {
         service: service.id,
@@ -112,14 +115,14 @@ async fn replace_key(
         overlap: Duration::from_secs(wanted.overlap_seconds),
     };
     cx.submit(operation, Some(&integration_id)).await?;
-    reply::one(show(&cx, &id, &integration_id)?)
+    Ok(One(show(&cx, &id, &integration_id)?))
 }
 
-async fn delete(mut cx: RequestContext, Path((id, integration_id)): Path<(String, String)>) -> Reply {
+async fn delete(mut cx: RequestContext, (id, integration_id): Ids) -> Reply<()> {
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let ask = Operation::DeleteIntegration { service: service.id, id: integration.id };
     cx.submit(ask, Some(&integration_id)).await?;
-    reply::no_content()
+    Ok(())
 }
 
 fn setup(
@@ -154,13 +157,16 @@ fn show(cx: &RequestContext, service_id: &str, id: &str) -> Result<wire::Integra
     Ok(cx.view()?.integration(&service, &integration))
 }
 
-fn kind(kind: Option<String>) -> Result<String, Error> {
-    let kind = kind.unwrap_or_else(|| EVENTS_V2.to_owned());
+/// Without a known vendor the default is Events API v2, which also recognizes the webhooks of all vendors.
+fn kind(kind: Option<String>, vendor: Option<Vendor>) -> Result<String, Error> {
+    let default = vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name());
+    // Terraform sends this placeholder with every vendor.
+    let kind = kind.filter(|kind| kind != "service_integration").unwrap_or_else(|| default.to_owned());
     let kind = kind.strip_suffix("_reference").unwrap_or(&kind).to_owned();
     match kind.as_str() {
         other if other.ends_with("_inbound_integration") && other.len() <= 100 => Ok(kind),
         other => Err(Error::invalid(format!(
-            "integration.type: `{other}` is not the type of an integration; expected {EVENTS_V2} or the like"
+            "integration.type: unknown integration type `{other}`; expected a type such as {EVENTS_V2}"
         ))),
     }
 }

@@ -2,39 +2,36 @@
 
 use std::time::Duration;
 
-use axum::extract::Path;
-use pd_base::kind::Kind;
+use crate::view::window_summary;
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::expression::Condition;
 use pd_domain::id::{MaintenanceWindowId, ServiceId};
 use pd_domain::incident::Agent;
 use pd_domain::maintenance::{MaintenanceWindow, Weekly, WindowChange};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::maintenance_window as wire;
 use pd_wire::rest::maintenance_window::{Recurrence, WindowUpdate};
 use pd_wire::rest::reference::Reference;
 
-use crate::on_call::teams::TeamFilter;
-use crate::rest::body::Bare;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{self, contains, ids_of, timestamp};
-use crate::rest::reply;
+use crate::rest::listing::TeamFilter;
 use crate::rest::resource::{Editable, Resource, create, delete, get, update};
 use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/maintenance_windows", Observe, list)
-        .post("/maintenance_windows", Configure, create::<MaintenanceWindow>)
-        .get("/maintenance_windows/{id}", Observe, get::<MaintenanceWindow>)
-        .put("/maintenance_windows/{id}", Configure, async |cx, id, Bare(body)| {
-            update::<MaintenanceWindow>(cx, id, body).await
-        })
-        .delete("/maintenance_windows/{id}", Configure, delete::<MaintenanceWindow>)
-        .put("/maintenance_windows/{id}/end", Configure, end)
+        .add(endpoints::LIST_WINDOWS, list)
+        .add(endpoints::CREATE_WINDOW, create::<MaintenanceWindow>)
+        .add(endpoints::GET_WINDOW, get::<MaintenanceWindow>)
+        .add(endpoints::UPDATE_WINDOW, update::<MaintenanceWindow>)
+        .add(endpoints::DELETE_WINDOW, delete::<MaintenanceWindow>)
+        .add(endpoints::END_WINDOW, end)
 }
 
 impl Resource for MaintenanceWindow {
@@ -48,7 +45,7 @@ impl Resource for MaintenanceWindow {
             _ => "future",
         };
         Ok(wire::MaintenanceWindow {
-            head: Reference { summary: Some(summary(self)), ..view.head(self) },
+            head: Reference { summary: Some(window_summary(self)), ..view.head(self) },
             description: self.description.to_string(),
             start_time: self.start.to_iso(),
             end_time: self.end.to_iso(),
@@ -90,17 +87,6 @@ impl Editable for MaintenanceWindow {
     }
 }
 
-/// A reference to a window, which may be deleted.
-pub(crate) fn reference(view: &View<'_>, id: MaintenanceWindowId) -> Reference {
-    let summary = view.state.windows.get(&id).map(|window| summary(window));
-    let names = Kind::Window.names();
-    view.nested_reference(names.singular, names.plural, id, summary.as_deref())
-}
-
-fn summary(window: &MaintenanceWindow) -> String {
-    if window.description.is_empty() { window.id.to_string() } else { window.description.to_string() }
-}
-
 fn recurrence(weekly: &Weekly) -> wire::Recurrence {
     wire::Recurrence {
         kind: "weekly".to_owned(),
@@ -113,10 +99,10 @@ fn recurrence(weekly: &Weekly) -> wire::Recurrence {
 }
 
 /// The earliest first.
-async fn list(cx: RequestContext) -> Reply {
+async fn list(cx: RequestContext) -> Reply<Paged<wire::MaintenanceWindow>> {
     let now = cx.deps().clock.now();
     let wanted = filter(cx.query.get("filter"))?;
-    let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "the id of a service")?;
+    let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
     let query = cx.query.get("query").unwrap_or("");
     let teams = TeamFilter::parse(&cx.query, &cx.state)?;
     let theirs = |window: &MaintenanceWindow| {
@@ -133,7 +119,7 @@ async fn list(cx: RequestContext) -> Reply {
     windows.sort_by_key(|window| (window.start, window.id));
     let (windows, page) = cx.query.page()?.take_page(windows);
     let view = cx.view()?;
-    reply::paged(windows.into_iter().map(|window| window.show(&view)).collect::<Result<_, _>>()?, page)
+    Ok(Paged::new(windows.into_iter().map(|window| window.show(&view)).collect::<Result<_, _>>()?, page))
 }
 
 type WindowFilter = fn(&MaintenanceWindow, Timestamp) -> bool;
@@ -152,10 +138,10 @@ fn filter(name: Option<&str>) -> Result<WindowFilter, Error> {
 }
 
 /// An addition of `pd`. A recurring window starts again at its next time.
-async fn end(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn end(mut cx: RequestContext, id: String) -> Reply<One<wire::MaintenanceWindow>> {
     let window = cx.object::<MaintenanceWindow>(&id)?.id;
     cx.submit(Operation::EndWindow { id: window }, Some(&id)).await?;
-    reply::one(cx.object::<MaintenanceWindow>(&id)?.show(&cx.view()?)?)
+    Ok(One(cx.object::<MaintenanceWindow>(&id)?.show(&cx.view()?)?))
 }
 
 fn weekly(recurrence: Recurrence) -> Result<Weekly, Error> {
@@ -166,7 +152,9 @@ fn weekly(recurrence: Recurrence) -> Result<Weekly, Error> {
     }
     let at = start_time_of_day.parse::<jiff::civil::Time>().ok().filter(|at| at.second() == 0);
     let at = at.ok_or_else(|| {
-        Error::invalid(format!("{PATH}.start_time_of_day: `{start_time_of_day}` is not a time such as 22:00"))
+        Error::invalid(format!(
+            "{PATH}.start_time_of_day: `{start_time_of_day}` is not a valid time; expected a value like 22:00"
+        ))
     })?;
     let mut days = days_of_week;
     days.sort_unstable();

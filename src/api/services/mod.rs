@@ -4,7 +4,6 @@ pub(crate) mod change_events;
 pub(crate) mod enqueue;
 pub(crate) mod event_rules;
 pub(crate) mod forwards;
-pub(crate) mod grouping;
 pub(crate) mod grouping_settings;
 pub(crate) mod heartbeats;
 pub(crate) mod hours;
@@ -12,7 +11,6 @@ pub(crate) mod integrations;
 pub(crate) mod maintenance_windows;
 pub(crate) mod pagerduty_rules;
 pub(crate) mod route_trial;
-pub(crate) mod rule_text;
 pub(crate) mod rule_trial;
 pub(crate) mod senders;
 pub(crate) mod simulate;
@@ -20,25 +18,33 @@ pub(crate) mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::view::grouping;
 use pd_base::time::Timestamp;
 use pd_domain::command::{Operation, ServiceChange};
 use pd_domain::id::ServiceId;
 use pd_domain::incidents::state::State;
+use pd_domain::service::RoutingKey;
 use pd_domain::service::Service;
+use pd_wire::endpoints;
 use pd_wire::rest::service as wire;
 use pd_wire::rest::service::ServiceUpdate;
 
-use super::routes::Routes;
-use super::view::View;
-use crate::on_call::teams::TeamFilter;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, timeout};
+use crate::rest::listing::TeamFilter;
 use crate::rest::listing::{Filter, Order};
 use crate::rest::resource::{self, Editable, Resource};
+use crate::routes::Routes;
+use crate::view::View;
 
 pub(super) fn routes() -> Routes {
-    resource::routes::<Service>("/services", "/services/{id}")
+    Routes::default()
+        .add(endpoints::LIST_SERVICES, resource::list::<Service>)
+        .add(endpoints::CREATE_SERVICE, resource::create::<Service>)
+        .add(endpoints::GET_SERVICE, resource::get::<Service>)
+        .add(endpoints::UPDATE_SERVICE, resource::update::<Service>)
+        .add(endpoints::DELETE_SERVICE, resource::delete::<Service>)
 }
 
 impl Resource for Service {
@@ -69,9 +75,17 @@ impl Resource for Service {
         let query = cx.query.get("query").unwrap_or("");
         let name = cx.query.get("name");
         let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+        let ids: Vec<&str> = cx.query.all("id").collect();
+        // Only a whole key matches, so that nobody can guess one piece by piece.
+        let key_owner = query
+            .parse::<RoutingKey>()
+            .ok()
+            .and_then(|key| cx.state.routing_keys.get(&key))
+            .map(|(service, _)| *service);
         Ok(Some(Box::new(move |service| {
             teams.matches(service.escalation_policy)
-                && contains(&service.name, query)
+                && (ids.is_empty() || ids.contains(&service.id.object_id().as_str()))
+                && (contains(&service.name, query) || key_owner == Some(service.id))
                 && name.is_none_or(|name| service.name.eq_ignore_ascii_case(name))
         })))
     }
@@ -81,6 +95,15 @@ impl Editable for Service {
     type Body = ServiceUpdate;
 
     fn edit(_: &RequestContext, old: Option<&Self>, body: ServiceUpdate) -> Result<Operation, Error> {
+        if body.response_play.is_some() {
+            return Err(Error::invalid(
+                "service.response_play: response plays are not supported; add the responders to the escalation policy instead",
+            ));
+        }
+        let grouping = match body.alert_grouping_parameters {
+            Some(parameters) => Some(grouping::parse(parameters)?),
+            None => grouping::parse_deprecated(old, body.alert_grouping, body.alert_grouping_timeout)?,
+        };
         let change = Box::new(ServiceChange {
             name: body.name.map(Into::into),
             description: body.description.map(|text| text.map(Into::into)),
@@ -104,8 +127,10 @@ impl Editable for Service {
                 .scheduled_actions
                 .map(|actions| hours::scheduled_actions(actions.unwrap_or_default()))
                 .transpose()?,
-            grouping: body.alert_grouping_parameters.map(grouping::parse).transpose()?,
+            grouping,
             auto_pause: body.auto_pause_notifications_parameters.map(grouping::parse_pause).transpose()?,
+            orchestration: None,
+            orchestration_disabled: None,
         });
         Ok(match old {
             Some(old) => Operation::UpdateService { id: old.id, change },

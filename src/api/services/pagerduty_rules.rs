@@ -1,15 +1,12 @@
 //! `GET /services/{id}/rules`: the event rules of a service in PagerDuty's form, with what it cannot say beside it.
 
-use axum::extract::Path;
-use http::StatusCode;
-use pd_domain::access::Access::Observe;
 use pd_domain::rule::{Rule, RuleScope};
 use pd_domain::service::Service;
+use pd_wire::endpoints;
 use serde_json::{Value, json};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::Reply;
-use crate::rest::reply;
 use crate::routes::Routes;
 
 /// Fields that have the same names in both.
@@ -17,15 +14,15 @@ const PATHS: [&str; 8] =
     ["class", "component", "custom_details", "dedup_key", "group", "severity", "source", "summary"];
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/services/{id}/rules", Observe, list)
+    Routes::default().add(endpoints::LIST_PAGERDUTY_RULES, list)
 }
 
-async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn list(cx: RequestContext, id: String) -> Reply<Value> {
     let rules = cx.state.rules.get(&RuleScope::Service(cx.object::<Service>(&id)?.id));
     let (rules, page) = cx.query.page()?.take_page(rules.into_iter().flat_map(|all| all.iter()).enumerate());
     let mut body = json!(page);
     body["rules"] = rules.into_iter().map(|(position, rule)| shown(position, rule)).collect();
-    Ok(reply::json(StatusCode::OK, &body))
+    Ok(body)
 }
 
 fn shown(position: usize, rule: &Rule) -> Value {

@@ -2,46 +2,47 @@
 
 use std::sync::Arc;
 
+use crate::view::timeline_text;
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::Observe;
 use pd_domain::event::{DedupKey, Event, EventAddress, RawBody};
 use pd_domain::id::{IncidentNumber, IntegrationId, ServiceId, UserId};
 use pd_domain::incident::Incident;
+use pd_domain::incident::LogEntry;
 use pd_domain::incidents::decide::{EventDryRun, RuleResult, RuleStep, dry_run_event};
 use pd_domain::incidents::fact::Fact;
 use pd_domain::incidents::state::State;
 use pd_domain::rule::RuleScope;
 use pd_pipeline::door;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::event_rule as wire;
 use strum::IntoStaticStr;
 use uuid::Uuid;
 
 use super::enqueue::with_real_key;
-use super::rule_text;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
+use crate::view::rule_text;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/event_rules/test", Observe, test).computes()
+    Routes::default().add(endpoints::TEST_ROUTING, test)
 }
 
-async fn test(cx: RequestContext, Body(test): Body<wire::RouteTest>) -> Reply {
+async fn test(cx: RequestContext, test: wire::RouteTest) -> Reply<One<wire::Route>> {
     let event = parse_event(&with_real_key(&cx.state, &test.event), cx.deps().clock.now())?;
     let Some((service, integration)) = cx.state.routing_keys.get(&event.routing_key).copied() else {
         return Err(Error::invalid("event.routing_key: Invalid routing key"));
     };
     let rehearsal = dry_run_event(&cx.state, &event, event.accepted_at);
-    reply::one(predicted_route(&cx, &cx.state, &event, &rehearsal, (service, integration))?)
+    Ok(One(predicted_route(&cx, &cx.state, &event, &rehearsal, (service, integration))?))
 }
 
 /// Parses an event as if it had been accepted at this time.
 pub(crate) fn parse_event(given: &serde_json::Value, accepted_at: Timestamp) -> Result<Event, Error> {
-    let body = serde_json::to_vec(given)
-        .map_err(|error| Error::invalid(format!("event: it could not be read: {error}")))?;
+    let body =
+        serde_json::to_vec(given).map_err(|error| Error::invalid(format!("event: invalid JSON: {error}")))?;
     let (parsed, anew) = door::read(&body, None, false).map_err(|error| match error {
         door::EventError::Invalid(errors) => {
             Error::invalid_all(errors.into_iter().map(|error| format!("event: {error}")).collect())
@@ -94,6 +95,7 @@ pub(crate) fn predicted_route(
         pages: pages(&view, rehearsal),
         steps: rehearsal.steps.iter().map(|step| step_to_wire(&view, step)).collect(),
         timeline: incident.map(|incident| timeline(&view, incident, before)).unwrap_or_default(),
+        mentioned_times: incident.map(|incident| mentioned_times(incident, before)).unwrap_or_default(),
     })
 }
 
@@ -156,14 +158,14 @@ fn summary(
 ) -> String {
     let number = before.map_or_else(String::new, |before| format!(" #{}", before.number));
     let what = match outcome {
-        Outcome::Opens => "it would open an incident".to_owned(),
-        Outcome::Joins => format!("it would join the open incident{number}"),
-        Outcome::Repeats => format!("it would repeat an alert of the open incident{number}"),
-        Outcome::Acknowledges => format!("it would acknowledge the incident{number}"),
-        Outcome::Resolves => format!("it would resolve an alert of the incident{number}"),
-        Outcome::Drops => return "it would be dropped and only counted".to_owned(),
+        Outcome::Opens => "the event would open an incident".to_owned(),
+        Outcome::Joins => format!("the event would be grouped into open incident{number}"),
+        Outcome::Repeats => format!("the event would be deduplicated into open incident{number}"),
+        Outcome::Acknowledges => format!("the event would acknowledge incident{number}"),
+        Outcome::Resolves => format!("the event would resolve an alert in incident{number}"),
+        Outcome::Drops => return "the event would be counted and dropped".to_owned(),
         Outcome::Nothing => {
-            return "it would have no effect: no open alert has its dedup key, or the service is disabled"
+            return "the event would have no effect: no open alert has its dedup key, or the service is disabled"
                 .to_owned();
         }
     };
@@ -172,9 +174,9 @@ fn summary(
     let whom = match (incident.and_then(|incident| incident.hold.as_ref()), pages.is_empty()) {
         (Some(hold), true) => rule_text::hold_text(view, hold).to_lowercase_first(),
         (_, true) => "nobody would be paged".to_owned(),
-        (_, false) => format!("it would page {}", pages.join(", ")),
+        (_, false) => format!("pd would page {}", pages.join(", ")),
     };
-    format!("{what} of the service {service}; {whom}")
+    format!("{what} on service {service}; {whom}")
 }
 
 /// Lets a sentence continue another one.
@@ -197,24 +199,32 @@ fn pages(view: &View<'_>, rehearsal: &EventDryRun) -> Vec<String> {
     rehearsal.facts.iter().filter_map(page).collect()
 }
 
-fn timeline(view: &View<'_>, incident: &Incident, before: Option<&Arc<Incident>>) -> Vec<String> {
+fn new_entries<'a>(
+    incident: &'a Incident,
+    before: Option<&Arc<Incident>>,
+) -> impl Iterator<Item = &'a LogEntry> {
     let old = before.map_or(0, |before| before.log_entries_total());
-    incident
-        .log_entries()
-        .filter(|(index, _)| *index >= old)
-        .map(|(_, it)| view.entry_text(incident, it))
-        .collect()
+    incident.log_entries().filter(move |(index, _)| *index >= old).map(|(_, entry)| entry)
+}
+
+fn timeline(view: &View<'_>, incident: &Incident, before: Option<&Arc<Incident>>) -> Vec<String> {
+    new_entries(incident, before).map(|entry| view.entry_text(incident, entry)).collect()
+}
+
+fn mentioned_times(incident: &Incident, before: Option<&Arc<Incident>>) -> Vec<String> {
+    let held_until = incident.hold.as_ref().and_then(|hold| Some(hold.until?.to_iso()));
+    new_entries(incident, before).flat_map(timeline_text::mentioned_times).chain(held_until).collect()
 }
 
 fn step_to_wire(view: &View<'_>, step: &RuleStep) -> wire::RouteStep {
     let (outcome, detail) = match &step.outcome {
         RuleResult::Applied(effects) => ("applied", rule_text::effects(view, effects)),
-        RuleResult::NotMatched => ("not_matched", "its condition does not hold".to_owned()),
-        RuleResult::Disabled => ("disabled", "it is disabled".to_owned()),
+        RuleResult::NotMatched => ("not_matched", "condition did not match".to_owned()),
+        RuleResult::Disabled => ("disabled", "rule is disabled".to_owned()),
         RuleResult::Failed(reason) => {
-            ("failed", format!("it was skipped, because it could not be evaluated: {reason}"))
+            ("failed", format!("skipped because it could not be evaluated: {reason}"))
         }
-        RuleResult::Skipped => ("passed_over", "an earlier rule stopped the list".to_owned()),
+        RuleResult::Skipped => ("passed_over", "an earlier rule stopped evaluation".to_owned()),
     };
     wire::RouteStep {
         scope: match step.rule.scope {

@@ -1,33 +1,32 @@
 //! `POST /event_rules/trial`: what a rule would have done to past alerts; nothing is stored.
 
 use futures_util::TryStreamExt as _;
-use pd_domain::access::Access::Configure;
 use pd_domain::analysis::report::pages;
 use pd_domain::desired::{Desired, DesiredRule};
 use pd_domain::incident::Agent;
 use pd_domain::incidents::decide::{RuleResult, dry_run_configuration, try_rule};
 use pd_domain::rule::{Rule, RuleScope};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::event_rule::EventRule;
 use pd_wire::rest::report::{Report, TrialRow};
 
-use super::{event_rules, rule_text};
+use super::event_rules;
 use crate::incidents::history;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
+use crate::view::rule_text;
 
 const ROWS_MAX: usize = 1_000;
 
 /// Not for observers: conditions could find out the keys in events, which answers hide from them.
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/event_rules/trial", Configure, trial).computes()
+    Routes::default().add(endpoints::TRY_RULE, trial)
 }
 
 /// With `service_ids[]` it is a rule of these services, else a global one.
-async fn trial(cx: RequestContext, Body(One(rule)): Body<One<EventRule>>) -> Reply {
+async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> Reply<One<Report<TrialRow>>> {
     // With `stop`, a condition alone is a valid rule.
     let rule =
         event_rules::rule_of(&cx, 0, EventRule { disabled: false, shadow: false, stop: true, ..rule })?;
@@ -75,15 +74,15 @@ async fn trial(cx: RequestContext, Body(One(rule)): Body<One<EventRule>>) -> Rep
         }
     }
     let mut notes =
-        vec![format!("alerts that match: {matched} of {tried}; pages of their incidents: {paged}")];
+        vec![format!("matching alerts: {matched} of {tried}; pages sent for their incidents: {paged}")];
     let more = [
-        (valued, "incidents among them that somebody found worth a page"),
-        (failed, "alerts for which the rule cannot be evaluated"),
-        (missing, "alerts whose events are not stored any more"),
-        (matched + failed - rows.len(), "alerts that are not listed"),
+        (valued, "matching incidents rated as worth a page"),
+        (failed, "alerts the rule failed to evaluate"),
+        (missing, "alerts whose events are no longer stored"),
+        (matched + failed - rows.len(), "alerts not shown"),
     ];
     notes.extend(more.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{what}: {count}")));
-    reply::one(Report { rows, notes })
+    Ok(One(Report { rows, notes }))
 }
 
 fn check(cx: &RequestContext, rule: &Rule) -> Result<(), Error> {

@@ -4,31 +4,31 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::StatusCode;
-use pd_domain::access::Access::{Configure, Respond};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::One;
+use pd_wire::rest::integration::Arrival;
 use pd_wire::rest::integration::IncomingMail;
 
-use crate::rest::body::LargeBody;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
 
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/arrivals", Configure, arrivals).post("/mails", Respond, mail)
+    Routes::default().add(endpoints::LIST_ARRIVALS, arrivals).add(endpoints::SEND_EMAIL, mail)
 }
 
-async fn arrivals(cx: RequestContext) -> Reply {
+async fn arrivals(cx: RequestContext) -> Reply<Many<Arrival>> {
     if let Some(since) = cx.query.time("since")? {
-        return reply::many(cx.deps().senders.arrivals_since(since, cx.query.get("service")));
+        return Ok(Many(cx.deps().senders.arrivals_since(since, cx.query.get("service"))));
     }
-    let after = cx.query.parse_all("after", "the id of an arrival")?.pop();
-    reply::many(cx.deps().senders.arrivals(after.unwrap_or_default()))
+    let after = cx.query.parse_all("after", "an arrival ID")?.pop();
+    Ok(Many(cx.deps().senders.arrivals(after.unwrap_or_default())))
 }
 
-async fn mail(cx: RequestContext, LargeBody(One(mail), _place): LargeBody<One<IncomingMail>>) -> Reply {
+async fn mail(cx: RequestContext, One(mail): One<IncomingMail>) -> Reply<()> {
     let raw =
         BASE64_STANDARD.decode(mail.message).map_err(|_| Error::invalid("mail.message: expected base64"))?;
     cx.deps().senders.accept_mail(&raw, mail.from, &mail.to, cx.deps()).await.map_err(
@@ -37,5 +37,5 @@ async fn mail(cx: RequestContext, LargeBody(One(mail), _place): LargeBody<One<In
             _ => Error::invalid(reason.text()),
         },
     )?;
-    reply::no_content()
+    Ok(())
 }

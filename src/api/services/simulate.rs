@@ -3,20 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::view::timeline_text;
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::Observe;
 use pd_domain::analysis::simulation::{SimulatedMessage, SimulatedStep, Simulation, simulate as run};
+use pd_wire::endpoints;
 use pd_wire::rest::analysis as wire;
+use pd_wire::rest::envelope::One;
 
 use super::enqueue::with_real_key;
 use super::route_trial;
-use crate::on_call::analysis_text;
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
 use crate::routes::Routes;
 use crate::view::View;
+use crate::view::analysis_text;
 
 /// How far in the future the event may be.
 const AHEAD_MAX: Duration = Duration::from_secs(26 * 7 * 24 * 60 * 60);
@@ -26,10 +26,10 @@ const TIME_MAX: Duration = Duration::from_secs(5);
 const PLAN_MAX: usize = 2_000;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/simulate", Observe, simulate).computes()
+    Routes::default().add(endpoints::SIMULATE, simulate)
 }
 
-async fn simulate(cx: RequestContext, Body(asked): Body<wire::Simulate>) -> Reply {
+async fn simulate(cx: RequestContext, asked: wire::Simulate) -> Reply<One<wire::Simulation>> {
     let now = cx.deps().clock.now();
     let at = asked.at.as_deref().map(|text| time(text, now)).transpose()?.unwrap_or(now);
     let event = route_trial::parse_event(&with_real_key(&cx.state, &asked.event), at)?;
@@ -44,43 +44,43 @@ async fn simulate(cx: RequestContext, Body(asked): Body<wire::Simulate>) -> Repl
     let route = route_trial::predicted_route(&cx, &found.before, &event, &found.dry_run, by)?;
     let view = View { state: &found.after, ..cx.view()? };
     let (end, end_summary) = analysis_text::end(found.end, found.number.is_some());
-    reply::one(wire::Simulation {
+    Ok(One(wire::Simulation {
         at: at.to_iso(),
         route,
         plan: found.plan.iter().take(PLAN_MAX).map(|it| planned(&view, &found, it, at)).collect(),
         more: found.plan.len().saturating_sub(PLAN_MAX),
         end: end.to_owned(),
         end_summary,
-    })
+    }))
 }
 
 fn time(text: &str, now: Timestamp) -> Result<Timestamp, Error> {
-    let wrong = "expected a time in ISO 8601 such as 2026-01-05T07:00:00Z";
-    let at = Timestamp::parse(text).ok_or_else(|| Error::invalid(format!("at: {wrong}, not `{text}`")))?;
+    let wrong = "expected an ISO 8601 timestamp such as 2026-01-05T07:00:00Z";
+    let at = Timestamp::parse(text).ok_or_else(|| Error::invalid(format!("at: {wrong}, got `{text}`")))?;
     // The client's present is slightly in the past here.
     let at = if now.since(at) <= Duration::from_secs(60) { at.max(now) } else { at };
     if at < now {
-        return Err(Error::invalid("at: in the past; the timelines of incidents show what happened then"));
+        return Err(Error::invalid("at: must not be in the past; see incident timelines for past events"));
     }
     if at.since(now) > AHEAD_MAX {
-        return Err(Error::invalid("at: more than 26 weeks ahead"));
+        return Err(Error::invalid("at: must be within the next 26 weeks"));
     }
     Ok(at)
 }
 
 fn planned(view: &View<'_>, found: &Simulation, planned: &SimulatedStep, began: Timestamp) -> wire::Planned {
-    let (kind, at, summary, message) = match planned {
+    let (kind, at, summary, mentioned_times, message) = match planned {
         SimulatedStep::Entry(entry) => {
             let incident = found.number.and_then(|number| found.after.incidents.get(&number));
             let words = incident.map_or_else(String::new, |incident| view.entry_text(incident, entry));
-            ("entry", entry.at, words, None)
+            ("entry", entry.at, words, timeline_text::mentioned_times(entry), None)
         }
         SimulatedStep::Message(it) => {
-            ("message", it.at, analysis_text::message(view, it), Some(message(view, it)))
+            ("message", it.at, analysis_text::message(view, it), Vec::new(), Some(message(view, it)))
         }
     };
     let after_seconds = at.since(began).as_secs();
-    wire::Planned { kind: kind.to_owned(), at: at.to_iso(), after_seconds, summary, message }
+    wire::Planned { kind: kind.to_owned(), at: at.to_iso(), after_seconds, summary, mentioned_times, message }
 }
 
 fn message(view: &View<'_>, message: &SimulatedMessage) -> wire::PlannedMessage {

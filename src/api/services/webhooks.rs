@@ -1,11 +1,7 @@
 //! `/webhook_subscriptions`.
 
-use axum::extract::Path;
-use axum::response::IntoResponse as _;
-use http::StatusCode;
 use pd_base::kind::Kind;
 use pd_channels::check_address;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
@@ -15,17 +11,16 @@ use pd_domain::subscriber::Endpoint;
 use pd_domain::webhook::{Scope, WebhookSubscription};
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_pipeline::keyring::hex;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
 use pd_wire::webhook as wire;
 use pd_wire::webhook::{Subscription, SubscriptionUpdate};
 
-use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::contains;
 use crate::rest::listing::{Filter, Order};
-use crate::rest::reply;
 use crate::rest::resource::{Editable, Resource, delete, get, list, update};
 use crate::routes::Routes;
 use crate::view::View;
@@ -35,13 +30,13 @@ const REDACTED: &str = "-- redacted --";
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/webhook_subscriptions", Observe, list::<WebhookSubscription>)
-        .post("/webhook_subscriptions", Configure, create)
-        .get("/webhook_subscriptions/{id}", Observe, get::<WebhookSubscription>)
-        .put("/webhook_subscriptions/{id}", Configure, update::<WebhookSubscription>)
-        .delete("/webhook_subscriptions/{id}", Configure, delete::<WebhookSubscription>)
-        .post("/webhook_subscriptions/{id}/enable", Configure, enable)
-        .post("/webhook_subscriptions/{id}/ping", Configure, ping)
+        .add(endpoints::LIST_WEBHOOKS, list::<WebhookSubscription>)
+        .add(endpoints::CREATE_WEBHOOK, create)
+        .add(endpoints::GET_WEBHOOK, get::<WebhookSubscription>)
+        .add(endpoints::UPDATE_WEBHOOK, update::<WebhookSubscription>)
+        .add(endpoints::DELETE_WEBHOOK, delete::<WebhookSubscription>)
+        .add(endpoints::ENABLE_WEBHOOK, enable)
+        .add(endpoints::PING_WEBHOOK, ping)
 }
 
 impl Resource for WebhookSubscription {
@@ -93,6 +88,11 @@ impl Editable for WebhookSubscription {
     type Body = SubscriptionUpdate;
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: SubscriptionUpdate) -> Result<Operation, Error> {
+        if body.oauth_client_id.is_some_and(|id| !id.is_empty()) {
+            return Err(Error::invalid(
+                "oauth_client_id: OAuth is not supported; authenticate with delivery_method.custom_headers instead",
+            ));
+        }
         let method = body.delivery_method.unwrap_or_default();
         let url = method.url.filter(|url| placeholder_id(url).is_none());
         let url = url.map(|url| check_address(Channel::Subscription, &url, None)).transpose();
@@ -110,7 +110,11 @@ impl Editable for WebhookSubscription {
         let scope = match (body.filter, old) {
             (Some(filter), _) => scope("filter", &filter.kind, filter.id.as_deref())?,
             (None, Some(old)) => old.scope,
-            (None, None) => return Err(Error::invalid("filter: missing; choose whose events are sent")),
+            (None, None) => {
+                return Err(Error::invalid(
+                    "filter: required; specify the account, service, or team to send events for",
+                ));
+            }
         };
         let events = match (body.events, old) {
             (Some(events), _) => events.into_iter().map(Into::into).collect(),
@@ -137,7 +141,7 @@ fn save(subscription: WebhookSubscription, id: Option<ObjectId>) -> Operation {
 /// `path` is the field's name in errors.
 fn scope(path: &str, kind: &str, id: Option<&str>) -> Result<Scope, Error> {
     let id = || {
-        let id = id.ok_or_else(|| Error::invalid(format!("{path}: the id is missing")))?;
+        let id = id.ok_or_else(|| Error::invalid(format!("{path}: missing field `id`")))?;
         id.parse::<ObjectId>().map_err(|error| Error::invalid(format!("{path}: {error}")))
     };
     Ok(match kind.strip_suffix("_reference").unwrap_or(kind) {
@@ -152,7 +156,7 @@ fn scope(path: &str, kind: &str, id: Option<&str>) -> Result<Scope, Error> {
 }
 
 /// The only answer that has the secret.
-async fn create(mut cx: RequestContext, Body(One(mut new)): Body<One<SubscriptionUpdate>>) -> Reply {
+async fn create(mut cx: RequestContext, One(mut new): One<SubscriptionUpdate>) -> Reply<One<Subscription>> {
     let method = new.delivery_method.get_or_insert_default();
     if method.secret.is_none() {
         let mut random = [0; 32];
@@ -167,18 +171,18 @@ async fn create(mut cx: RequestContext, Body(One(mut new)): Body<One<Subscriptio
     let secret = made.endpoint.secret.as_ref();
     shown.delivery_method.secret =
         secret.and_then(|secret| cx.deps().keyring.open(&made.endpoint.key, secret).ok());
-    reply::created(shown)
+    Ok(One(shown))
 }
 
-async fn enable(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn enable(mut cx: RequestContext, id: String) -> Reply<One<Subscription>> {
     change(&mut cx, &id, |old| Endpoint { active: true, failures: 0, disabled_until: None, ..old }).await?;
-    reply::one(cx.object::<WebhookSubscription>(&id)?.show(&cx.view()?)?)
+    Ok(One(cx.object::<WebhookSubscription>(&id)?.show(&cx.view()?)?))
 }
 
 /// Sends a test message.
-async fn ping(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn ping(mut cx: RequestContext, id: String) -> Reply<()> {
     change(&mut cx, &id, Endpoint::pinged).await?;
-    Ok(StatusCode::ACCEPTED.into_response())
+    Ok(())
 }
 
 async fn change(

@@ -2,43 +2,45 @@
 
 use std::sync::Arc;
 
-use axum::extract::Path;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{self, Administer, Observe};
+use pd_domain::access::Access::{self, Administer};
 use pd_domain::command::Operation;
 use pd_domain::sign_in::{CodeKind, Proof, Way};
 use pd_domain::token::{SessionKind, Token};
 use pd_domain::user::{Channel, User};
+use pd_wire::endpoints;
 use pd_wire::rest::analysis::Finding;
-use pd_wire::rest::sign_in::{Session, SignInCode};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::sign_in::{Invitation, Session, SignInCode};
+use pd_wire::rest::user::{Role, UserUpdate};
 
-use crate::on_call::check::WARNING;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
-use crate::rest::reply;
-use crate::routes::{Routes, SelfService};
+use crate::rest::resource::Editable;
+use crate::routes::Routes;
 use crate::view::View;
+use crate::view::analysis_text::WARNING;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
-        .get("/sessions", Observe, list)
-        .delete("/sessions/{id}", Administer, end)
-        .or_self(SelfService::CheckedByHandler("one's own"))
-        .post("/users/{id}/sign_in_codes", Administer, create_code)
-        .or_self(SelfService::OwnPath("one's own"))
-        .post("/users/{id}/invitations", Administer, invite)
+        .add(endpoints::LIST_SESSIONS, list)
+        .add(endpoints::DELETE_SESSION, end)
+        .add(endpoints::CREATE_SIGN_IN_CODE, create_code)
+        .add(endpoints::INVITE_USER, invite)
+        .add(endpoints::INVITE_NEW_USER, invite_new)
 }
 
 /// Administrators get those of all users, the others their own.
-async fn list(cx: RequestContext) -> Reply {
+async fn list(cx: RequestContext) -> Reply<Paged<Session>> {
     let is_shown = |token: &&Arc<Token>| cx.access() == Administer || token.user == cx.token.user;
     let (found, page) = cx.query.page()?.take_page(valid(&cx).filter(is_shown));
     let view = cx.view()?;
-    reply::paged(found.into_iter().filter_map(|token| show(&cx, &view, token)).collect(), page)
+    Ok(Paged::new(found.into_iter().filter_map(|token| show(&cx, &view, token)).collect(), page))
 }
 
 /// Oldest first.
-pub(crate) fn valid(cx: &RequestContext) -> impl Iterator<Item = &Arc<Token>> {
+pub fn valid(cx: &RequestContext) -> impl Iterator<Item = &Arc<Token>> {
     let (all, now) =
         (cx.state.tokens.by_age().filter_map(|id| cx.state.tokens.get(&id)), cx.deps().clock.now());
     all.filter(move |token| token.session.is_some() && token.is_valid(&cx.state, now))
@@ -60,35 +62,55 @@ fn show(cx: &RequestContext, view: &View<'_>, token: &Token) -> Option<Session> 
     })
 }
 
-async fn end(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn end(mut cx: RequestContext, id: String) -> Reply<()> {
     let session = cx.object::<Token>(&id).ok().filter(|token| token.session.is_some());
     cx.require_permission_for(session.as_ref().and_then(|session| session.user))?;
     let id = session.ok_or_else(|| Error::unknown_id("session", &id))?.id;
     cx.submit(Operation::RevokeToken { id }, None).await?;
-    reply::no_content()
+    Ok(())
 }
 
-async fn create_code(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn create_code(cx: RequestContext, id: String) -> Reply<One<SignInCode>> {
     let user = cx.object::<User>(&id)?;
-    if !cx.may_act_for_others() && (cx.access() < Access::of_role(user.role) || cx.token.expires_at.is_some())
-    {
-        return Err(Error::denied(
-            "a session could do more or last longer than this token: have a code sent on the page /login",
-        ));
-    }
     issue(cx, &user, CodeKind::Shown).await
 }
 
 /// The link is mailed if the server can, unless the query has `print`.
-async fn invite(cx: RequestContext, Path(id): Path<String>) -> Reply {
+async fn invite(cx: RequestContext, id: String) -> Reply<One<SignInCode>> {
     let user = cx.object::<User>(&id)?;
-    let can_mail = cx.deps().settings.channels.contains(&Channel::Email)
-        && user.contact_methods.iter().any(|it| it.channel == Channel::Email);
+    let can_mail = cx.deps().settings.channels.contains(&Channel::Email);
     let way = (can_mail && !cx.query.flag("print")?).then_some(Way::Mail);
     issue(cx, &user, CodeKind::Invitation(way)).await
 }
 
-async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> Reply {
+/// Managers may only invite new users: the link for an existing one would give them that user's account.
+async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> Reply<One<Invitation>> {
+    let can_mail = cx.deps().settings.channels.contains(&Channel::Email);
+    let new = UserUpdate { role: new.role.or(Some(Role::LimitedUser)), ..new };
+    if cx.access() < Administer {
+        // An API token must not be able to create an account that outlives it.
+        if cx.token.session.is_none() {
+            return Err(Error::denied(
+                "a manager must be signed in to invite users; an API token is not enough",
+            ));
+        }
+        if matches!(new.role, Some(Role::Owner | Role::Admin | Role::User)) {
+            return Err(Error::denied("only an admin can invite managers and admins"));
+        }
+        // Otherwise a manager could claim an address that belongs to someone else.
+        if !can_mail {
+            return Err(Error::denied("this server cannot send email, so only an admin can invite users"));
+        }
+    }
+    let operation = <User as Editable>::edit(&cx, None, new)?;
+    let id = cx.submit_new(operation, None, "user").await?;
+    let user = cx.object::<User>(id.as_str())?;
+    let reference = cx.view()?.reference(user.id);
+    let One(code) = issue(cx, &user, CodeKind::Invitation(can_mail.then_some(Way::Mail))).await?;
+    Ok(One(Invitation { user: reference, url: code.url, expires_at: code.expires_at }))
+}
+
+async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> Reply<One<SignInCode>> {
     let nonce = cx.deps().ids.random();
     // Not with the request's idempotency key: a repetition gets a code of its own.
     cx.submit_part(Operation::IssueCode { user: user.id, nonce, kind }).await?;
@@ -96,12 +118,12 @@ async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> Reply {
     let code = known
         .check(nonce, Proof::Link, cx.deps().clock.now())
         .map_err(|refusal| Error::conflict(refusal.to_string()))?;
-    reply::created(SignInCode {
+    Ok(One(SignInCode {
         code: (kind == CodeKind::Shown).then(|| keyring.short_code(user.id, nonce).to_string()),
         url: (kind != CodeKind::Invitation(Some(Way::Mail)))
             .then(|| cx.links.called(&keyring.sign_in_path(user.id, nonce))),
         expires_at: code.expires_at().to_iso(),
-    })
+    }))
 }
 
 /// For `pd check`: users who were invited, and have not shown since that a page reaches them.
@@ -109,22 +131,22 @@ pub(crate) fn not_joined(view: &View<'_>) -> Vec<Finding> {
     let findings = view.state.sign_ins.iter().filter_map(|(id, known)| {
         let (user, invited_at) = (view.state.users.get(id)?, known.invited_at?);
         if user.contact_methods.iter().any(|method| method.health.test_answered_at.is_some())
-            || Access::of_role(user.role) < Access::Respond
+            || user.role.access() < Access::Respond
         {
             return None;
         }
         let has_come = view.state.tokens.referrers(*id).next().is_some()
             || known.codes.iter().any(|code| code.used_at.is_some());
         let what = if has_come {
-            "has signed in, but answered no test page: `pd user test` sends one"
+            "has signed in but not acknowledged a test page; run `pd user test` to send one"
         } else {
-            "has not signed in: `pd user invite` invites again"
+            "has not signed in; run `pd user invite` to resend the invitation"
         };
         let day = Zone::named_or_utc(&user.time_zone).civil(invited_at).date();
         Some(Finding::at_all_times(
             WARNING,
             "user_not_joined",
-            format!("{} was invited on {day}, and {what}", user.name),
+            format!("{} was invited on {day} and {what}", user.name),
             view.reference(*id),
         ))
     });

@@ -41,7 +41,7 @@ impl Frames {
                 self.open = true;
             }
             Err(error) => {
-                tracing::error!(%error, "cannot serialise an event of the stream");
+                tracing::error!(%error, "failed to serialize stream event");
                 self.bytes.truncate(began);
             }
         }

@@ -17,6 +17,7 @@ mod traffic;
 
 use std::time::Duration;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::{StreamExt as _, stream};
@@ -25,17 +26,18 @@ use tokio::sync::{mpsc, oneshot};
 
 pub use self::hub::Hub;
 use pd_base::clock::within;
-use pd_domain::access::Access::{self, Observe};
+use pd_domain::access::Access::{self};
+use pd_wire::endpoints;
 use pd_wire::stream::Hello;
 
 use self::hub::StreamStart;
 use self::position::Position;
 use self::reader::Reader;
-use super::deps::Deps;
-use super::routes::Routes;
+use crate::deps::Deps;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::links::Links;
+use crate::routes::Routes;
 
 /// Maximum number of clients that wait to be accepted.
 const WAITING: usize = 64;
@@ -69,21 +71,26 @@ struct SubscribeRequest {
 }
 
 pub(super) fn routes() -> Routes {
-    Routes::default().get("/stream", Observe, open)
+    Routes::default().add_raw(endpoints::STREAM_CHANGES, open)
 }
 
-async fn open(cx: RequestContext, headers: HeaderMap) -> Reply {
+async fn open(
+    cx: RequestContext,
+    Extension(subscriptions): Extension<Subscriptions>,
+    headers: HeaderMap,
+) -> Reply {
     let resume = headers.get("last-event-id").and_then(|id| id.to_str().ok()?.trim().parse().ok());
     if let Some(position) = resume {
         catch_up(cx.deps(), position).await;
     }
     let (reply, answer) = oneshot::channel();
     let join = SubscribeRequest { links: cx.links.clone(), resume, reply };
-    let closing = || Error::unavailable("this process does not send changes now", RETRY_AFTER);
-    cx.deps().subscriptions.0.send(join).await.map_err(|_| closing())?;
+    let closing =
+        || Error::unavailable("the event stream is currently unavailable on this server", RETRY_AFTER);
+    subscriptions.0.send(join).await.map_err(|_| closing())?;
     let joined = answer.await.map_err(|_| closing())?.ok_or_else(|| {
         let most = cx.deps().settings.streams_max;
-        Error::unavailable(format!("the limit of {most} connections to the stream is reached"), RETRY_AFTER)
+        Error::unavailable(format!("stream connection limit ({most}) reached"), RETRY_AFTER)
     })?;
     let hello = hello(&cx, joined.resumed)?;
     let reader = Reader::new(cx.deps().clone(), cx.links, cx.token, &hello, joined);

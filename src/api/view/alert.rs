@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::View;
 
-fn severity(severity: Severity) -> wire::Severity {
+pub(super) fn severity(severity: Severity) -> wire::Severity {
     match severity {
         Severity::Critical => wire::Severity::Critical,
         Severity::Error => wire::Severity::Error,

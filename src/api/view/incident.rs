@@ -1,5 +1,7 @@
 //! An incident as clients see it.
 
+use std::collections::BTreeSet;
+
 use pd_base::time::Timestamp;
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{Agent, Hold, HoldReason, Incident, LogEntryKind, ResolveReason, Status};
@@ -10,7 +12,6 @@ use pd_wire::rest::reference::{Linked, Reference};
 use pd_wire::rest::user::User;
 
 use super::View;
-use crate::services::maintenance_windows;
 
 pub(crate) fn urgency(urgency: Urgency) -> wire::Urgency {
     match urgency {
@@ -55,21 +56,23 @@ impl View<'_> {
             urgency: present_urgency,
             priority,
             policy,
-            incident_key,
             details,
+            conference_bridge,
+            lead,
             status: present_status,
             created_at,
             updated_at,
             status_changed_at,
             status_changed_by,
-            escalation,
+            escalation: _,
             unacknowledge_at,
             snoozed,
             responders,
             hold,
             group,
-            alerts,
             // Shown by the functions that get the whole incident.
+            alerts: _,
+            incident_key: _,
             assignments: _,
             acknowledgements: _,
             auto_resolve_at: _,
@@ -79,6 +82,8 @@ impl View<'_> {
             remind_at: _,
             hand_over_at: _,
             subscribers: _,
+            merged: _,
+            is_manual_page: _,
             acted: _,
             revision: _,
         } = incident;
@@ -86,7 +91,7 @@ impl View<'_> {
             Status::Resolved { at, reason: _ } => Some(at.to_iso()),
             Status::Triggered | Status::Acknowledged => None,
         };
-        let key = incident_key.as_ref().or(alerts.first().map(|alert| &alert.dedup_key));
+        let involved: BTreeSet<_> = incident.involved_users().map(|(user, _)| user).collect();
         wire::Incident {
             head: self.incident_head(incident),
             incident_number: number.get(),
@@ -95,7 +100,13 @@ impl View<'_> {
             created_at: created_at.to_iso(),
             updated_at: updated_at.to_iso(),
             status: status(present_status).into(),
-            incident_key: key.map(ToString::to_string),
+            incident_key: incident.key().map(ToString::to_string),
+            lead: lead.map(|user| self.reference(user)),
+            latest_status_update: incident
+                .latest_update()
+                .and_then(|(index, entry)| self.status_update_text(incident, index, entry)),
+            severity: incident.severity().map(|severity| super::alert::severity(severity).into()),
+            involved_user_ids: involved.iter().map(ToString::to_string).collect(),
             urgency: urgency(*present_urgency).into(),
             service: self.service_link(*service, "services"),
             assignments: self.assignments(incident),
@@ -112,11 +123,14 @@ impl View<'_> {
             priority: priority.and_then(|id| self.priority(id)),
             resolve_reason: self.resolve_reason(incident),
             is_mergeable: incident.is_open(),
-            conference_bridge: None,
+            conference_bridge: conference_bridge.as_ref().map(|bridge| wire::ConferenceBridge {
+                conference_number: bridge.number.as_deref().map(str::to_owned),
+                conference_url: bridge.url.as_deref().map(str::to_owned),
+            }),
             incident_type: wire::IncidentType { name: "incident_default".to_owned() },
             incidents_responders: responders.iter().map(|it| self.responder(incident, it)).collect(),
             responder_requests: self.responder_requests(incident),
-            current_escalation_level: escalation.level,
+            current_escalation_level: self.state.escalation_level(incident),
             escalation_levels: self.state.policies.get(policy).map_or(0, |policy| policy.rules.len()),
             snoozed_until: unacknowledge_at.filter(|_| *snoozed).map(Timestamp::to_iso),
             alert_grouping: group.as_ref().map(|_| "enabled".to_owned()),
@@ -152,7 +166,7 @@ impl View<'_> {
         wire::Hold {
             kind: kind.to_owned(),
             until: hold.until.map(|until| until.to_iso()),
-            maintenance_window: window.map(|id| maintenance_windows::reference(self, id)),
+            maintenance_window: window.map(|id| super::window_reference(self, id)),
         }
     }
 

@@ -1,19 +1,25 @@
 //! Converts the state into PagerDuty's objects: references, names, and one file per kind of object.
 
 mod alert;
+pub(crate) mod analysis_text;
+pub(crate) mod grouping;
 mod incident;
 mod policy;
+mod recipients;
 mod responder;
+pub(crate) mod rule_text;
 mod schedule;
 mod service;
 mod timeline;
+pub mod timeline_text;
 mod user;
 
 pub(crate) use alert::alert_status;
 pub(crate) use incident::urgency;
 pub(crate) use schedule::RenderOptions;
+pub(crate) use service::{window_reference, window_summary};
 pub(crate) use timeline::{is_overview, notification_type};
-pub(crate) use user::{health, role};
+pub(crate) use user::{health, role, role_of};
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -38,16 +44,16 @@ use pd_pipeline::keyring::Keyring;
 use pd_wire::rest::priority::Priority;
 use pd_wire::rest::reference::{Linked, Reference};
 
-use super::deps::Deps;
-use crate::TokenUses;
-use crate::rest::links::Links;
-use crate::rest::query::Query;
+use crate::deps::Deps;
+use crate::protocol::links::Links;
+use crate::protocol::query::Query;
+use crate::token_uses::TokenUses;
 
 /// One consistent state, and how to show it.
-pub(crate) struct View<'a> {
-    pub(crate) state: &'a State,
+pub struct View<'a> {
+    pub state: &'a State,
     /// Signed links are valid from this time on.
-    pub(crate) now: Timestamp,
+    pub now: Timestamp,
     pub(crate) id_key: IdKey,
     pub(crate) keyring: &'a Keyring,
     pub(crate) links: &'a Links,
@@ -61,7 +67,7 @@ pub(crate) struct View<'a> {
 }
 
 /// The id of an object to which answers refer.
-pub(crate) trait Referable: Id + Display + 'static {
+pub trait Referable: Id + Display + 'static {
     type Object: Object<Id = Self>;
 }
 
@@ -87,16 +93,16 @@ impl Referable for ServiceId {
 
 /// The built-in priorities: name, what it means, colour.
 pub(crate) const PRIORITIES: [(&str, &str, &str); 5] = [
-    ("P1", "everything stops until this is fixed", "a8171c"),
-    ("P2", "customers suffer", "eb6016"),
-    ("P3", "customers could suffer soon", "f9b406"),
-    ("P4", "an inconvenience", "555555"),
-    ("P5", "good to know", "555555"),
+    ("P1", "Critical: drop everything until it is fixed", "a8171c"),
+    ("P2", "Customers are affected", "eb6016"),
+    ("P3", "Customers may be affected soon", "f9b406"),
+    ("P4", "Minor inconvenience", "555555"),
+    ("P5", "Informational", "555555"),
 ];
 
 impl<'a> View<'a> {
     /// `None` before the installation is set up.
-    pub(crate) fn new(
+    pub fn new(
         deps: &'a Deps,
         state: &'a State,
         links: &'a Links,
@@ -191,16 +197,12 @@ impl<'a> View<'a> {
         self.id_key.built_in(1)
     }
 
-    pub(crate) fn vendor_id(&self, n: u64) -> ObjectId {
-        self.id_key.built_in(100 + n)
-    }
-
     /// Most important first.
-    pub(crate) fn priorities(&self) -> Vec<Priority> {
+    pub fn priorities(&self) -> Vec<Priority> {
         (0u64..).zip(PRIORITIES).map(|(n, priority)| self.priority_at(n, priority)).collect()
     }
 
-    pub(crate) fn priority(&self, id: PriorityId) -> Option<Priority> {
+    pub fn priority(&self, id: PriorityId) -> Option<Priority> {
         let (n, priority) = (0u64..).zip(PRIORITIES).find(|(n, _)| self.id_key.priority(*n) == id)?;
         Some(self.priority_at(n, priority))
     }
@@ -221,21 +223,27 @@ impl<'a> View<'a> {
         self.id_key.encode(LongId::Incident(number))
     }
 
-    /// The name of an object; of a deleted one, if the archived incident has it.
-    pub(crate) fn name<I: Referable>(&self, id: I) -> Cow<'a, str> {
+    /// The name of an object; of a deleted one, if the history or the archived incident has it.
+    pub fn name<I: Referable>(&self, id: I) -> Cow<'a, str> {
         let archived = || {
             let (closed, id): (_, ObjectId) = (self.closed?, id.into());
             let user = closed.users.iter().find(|(user, _)| user.object_id() == id).map(|(_, name)| &**name);
             user.or_else(|| (closed.incident.service.object_id() == id).then_some(&*closed.service_name))
         };
-        match <I::Object>::table(self.state).get(&id).map(|object| object.name()).or_else(archived) {
+        let former = || self.state.former_name(<I::Object>::KIND, id.into()).map(|name| &**name);
+        match <I::Object>::table(self.state)
+            .get(&id)
+            .map(|object| object.name())
+            .or_else(former)
+            .or_else(archived)
+        {
             Some(name) => name.into(),
-            None => format!("a removed {}", <I::Object>::KIND.names().label).into(),
+            None => format!("a deleted {}", <I::Object>::KIND.names().label).into(),
         }
     }
 
     /// The names of users, as a list in a sentence.
-    pub(crate) fn user_names(&self, ids: &[UserId]) -> String {
+    pub fn user_names(&self, ids: &[UserId]) -> String {
         ids.iter().map(|id| self.name(*id)).collect::<Vec<_>>().join(", ")
     }
 
@@ -250,7 +258,7 @@ impl<'a> View<'a> {
         let collection = format!("services/{service}/integrations");
         let integration = self.integration_of(service, id);
         let kind = integration.map_or("inbound_integration", |integration| &integration.kind);
-        let name = integration.map_or("a removed integration", |integration| &integration.name);
+        let name = integration.map_or("a deleted integration", |integration| &integration.name);
         self.nested_reference(kind, &collection, id, Some(name))
     }
 

@@ -69,6 +69,7 @@ impl View<'_> {
                 Linked::Object(schedule) => wire::TargetLink::Schedule(schedule),
                 Linked::Reference(reference) => wire::TargetLink::Reference(reference),
             },
+            Target::Team(id) => wire::TargetLink::Reference(self.reference(id)),
         }
     }
 

@@ -58,6 +58,18 @@ impl View<'_> {
         index: u32,
         entry: &LogEntry,
     ) -> Option<StatusUpdate> {
+        let LogEntryKind::StatusUpdated { recipients, .. } = &entry.what else { return None };
+        let recipients = recipients.as_deref().map(|recipients| self.recipients(recipients));
+        Some(StatusUpdate { recipients, ..self.status_update_text(incident, index, entry)? })
+    }
+
+    /// The same without its recipients.
+    pub(crate) fn status_update_text(
+        &self,
+        incident: &Incident,
+        index: u32,
+        entry: &LogEntry,
+    ) -> Option<StatusUpdate> {
         let LogEntryKind::StatusUpdated { subject, message, .. } = &entry.what else { return None };
         Some(StatusUpdate {
             id: self.id_key.encode(LongId::LogEntry(incident.number, index)),
@@ -65,6 +77,7 @@ impl View<'_> {
             message: message.to_string(),
             created_at: entry.at.to_iso(),
             sender: self.agent(incident.service, entry.agent),
+            recipients: None,
         })
     }
 

@@ -41,6 +41,8 @@ impl View<'_> {
     fn schedule_bare(&self, schedule: &Schedule) -> wire::Schedule {
         let mut seen = BTreeSet::new();
         let members = schedule.layers.iter().flat_map(|layer| &layer.users);
+        let mut teams = self.teams_of(schedule.id);
+        teams.sort_by_cached_key(|team| schedule.team_order.iter().position(|id| id.as_str() == team.id));
         wire::Schedule {
             head: self.head(schedule),
             name: schedule.name.to_string(),
@@ -52,7 +54,7 @@ impl View<'_> {
             next_oncall_for_user: None,
             users: members.filter(|id| seen.insert(**id)).map(|id| self.reference(*id)).collect(),
             escalation_policies: Vec::new(),
-            teams: self.teams_of(schedule.id),
+            teams,
         }
     }
 

@@ -1,13 +1,17 @@
 //! Services and integrations as clients see them.
 
+use pd_base::kind::Kind;
+use pd_domain::id::MaintenanceWindowId;
 use pd_domain::id::ServiceId;
+use pd_domain::maintenance::MaintenanceWindow;
 use pd_domain::service::{HoursUrgency, Integration, Service, UrgencyRule};
 use pd_domain::support_hours::{Edge, ScheduledAction, SupportHours};
+use pd_domain::vendor::Vendor;
 use pd_wire::rest::reference::{Linked, Reference};
 use pd_wire::rest::{integration as wire_integration, service as wire};
 
 use super::View;
-use crate::services::grouping;
+use crate::view::grouping;
 
 impl View<'_> {
     /// The full service if `include[]` has this name, else a reference.
@@ -92,7 +96,12 @@ impl View<'_> {
             created_at: integration.created_at.to_iso(),
             vendor: integration.vendor.map(|id| Reference {
                 html_url: None,
-                ..self.nested_reference("vendor", "vendors", id, None)
+                ..self.nested_reference(
+                    "vendor",
+                    "vendors",
+                    id,
+                    Vendor::with_id(id, self.id_key).map(|vendor| vendor.name),
+                )
             }),
             integration_key: integration.routing_key.to_string(),
             settings: (*integration.settings).clone(),
@@ -155,4 +164,15 @@ fn scheduled_action(action: &ScheduledAction) -> wire::ScheduledAction {
         at: wire::NamedTime { kind: "named_time".to_owned(), name: name.to_owned() },
         to_urgency: super::urgency(action.to),
     }
+}
+
+/// A reference to a window, which may be deleted.
+pub(crate) fn window_reference(view: &View<'_>, id: MaintenanceWindowId) -> Reference {
+    let summary = view.state.windows.get(&id).map(|window| window_summary(window));
+    let names = Kind::Window.names();
+    view.nested_reference(names.singular, names.plural, id, summary.as_deref())
+}
+
+pub(crate) fn window_summary(window: &MaintenanceWindow) -> String {
+    if window.description.is_empty() { window.id.to_string() } else { window.description.to_string() }
 }

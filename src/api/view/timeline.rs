@@ -14,7 +14,7 @@ use pd_wire::rest::note::{Note, NoteChannel};
 use pd_wire::rest::reference::{Linked, Reference};
 
 use super::View;
-use crate::incidents::timeline_text;
+use crate::view::timeline_text;
 
 impl View<'_> {
     /// A time in a sentence: in the time zone of the query, or in ISO 8601.
@@ -25,7 +25,7 @@ impl View<'_> {
         }
     }
 
-    pub(crate) fn entry_text(&self, incident: &Incident, entry: &LogEntry) -> String {
+    pub fn entry_text(&self, incident: &Incident, entry: &LogEntry) -> String {
         timeline_text::entry_text(self, incident, entry)
     }
 
@@ -62,6 +62,7 @@ impl View<'_> {
             assignees: assignees(&entry.what).map(|users| self.user_references(users)),
             user: notified_user(&entry.what).map(|user| self.reference(user)),
             repeats: repeats(&entry.what),
+            mentioned_times: timeline_text::mentioned_times(entry),
         }
     }
 
@@ -125,6 +126,7 @@ fn kind(what: &LogEntryKind) -> &'static str {
         | LogEntryKind::Assigned { .. } => "assign_log_entry",
         LogEntryKind::Escalated { .. } | LogEntryKind::FallbackPaged { .. } => "escalate_log_entry",
         LogEntryKind::PathRepeated { .. } => "repeat_escalation_path_log_entry",
+        LogEntryKind::PageRepeated { .. } => "page_repeat_log_entry",
         LogEntryKind::PathExhausted => "exhaust_escalation_path_log_entry",
         LogEntryKind::Notified { .. }
         | LogEntryKind::NotificationsCancelled { .. }
@@ -134,9 +136,10 @@ fn kind(what: &LogEntryKind) -> &'static str {
         LogEntryKind::PriorityChanged { .. } => "priority_change_log_entry",
         LogEntryKind::RespondersRequested { .. } => "responder_request_log_entry",
         LogEntryKind::StatusUpdated { .. } => "status_update_log_entry",
-        LogEntryKind::TitleChanged { .. } | LogEntryKind::PolicyChanged { .. } => {
-            "field_value_change_log_entry"
-        }
+        LogEntryKind::TitleChanged { .. }
+        | LogEntryKind::PolicyChanged { .. }
+        | LogEntryKind::LeadChanged { .. }
+        | LogEntryKind::BridgeChanged { .. } => "field_value_change_log_entry",
         LogEntryKind::AlertResolved { .. } => "alert_resolve_log_entry",
         LogEntryKind::NobodyReached { .. } => "nobody_reached_log_entry",
         LogEntryKind::NoteDeleted { .. } => "note_delete_log_entry",
@@ -152,6 +155,7 @@ fn kind(what: &LogEntryKind) -> &'static str {
         LogEntryKind::Released { .. } => "release_log_entry",
         LogEntryKind::Answered { .. } => "answer_log_entry",
         LogEntryKind::Informed { .. } => "inform_log_entry",
+        LogEntryKind::OutagePaged(_) => "outage_page_log_entry",
         LogEntryKind::Omitted { .. } => "omission_log_entry",
     }
 }
@@ -206,10 +210,17 @@ fn notification(what: &LogEntryKind) -> Option<wire::Notification> {
                 kind: channel.log_name().to_owned(),
                 status: status.to_owned(),
                 detail: Some(detail.to_string()).filter(|detail| !detail.is_empty()),
+                cancel_reason: None,
             })
         }
-        LogEntryKind::NotificationsCancelled { .. } => {
-            Some(wire::Notification { kind: "auto".to_owned(), status: "cancelled".to_owned(), detail: None })
+        LogEntryKind::NotificationsCancelled { reason, .. } => {
+            let cancel_reason = Some(timeline_text::cancel_reason(*reason).to_owned());
+            Some(wire::Notification {
+                kind: "auto".to_owned(),
+                status: "cancelled".to_owned(),
+                detail: None,
+                cancel_reason,
+            })
         }
         _ => None,
     }

@@ -2,6 +2,7 @@
 
 use pd_base::time::Timestamp;
 use pd_domain::channel::ExtraField;
+use pd_domain::credential::destinations::needs_verification;
 use pd_domain::id::UserId;
 use pd_domain::sealed::Sealed;
 use pd_domain::user::{Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Role, User};
@@ -22,6 +23,7 @@ pub(crate) fn health(health: &ContactHealth, is_canary: bool) -> wire_contact::C
     };
     wire_contact::ContactHealth {
         unverified: health.unverified && !is_canary,
+        sign_in_blocked: false,
         last_result: result.map(str::to_owned),
         last_failure: health.failure.as_deref().map(str::to_owned),
         last_sent_at: health.sent_at.map(Timestamp::to_iso_millis),
@@ -49,7 +51,7 @@ impl View<'_> {
     pub(crate) fn open(&self, user: &User, sealed: &Sealed) -> String {
         self.keyring.open(&user.key, sealed).unwrap_or_else(|error| {
             // The rest of the answer is still useful, and the text shows what is wrong.
-            tracing::error!(user = %user.id, %error, "contact data cannot be opened");
+            tracing::error!(user = %user.id, %error, "failed to decrypt contact data");
             format!("({error})")
         })
     }
@@ -120,7 +122,10 @@ impl View<'_> {
         wire_contact::ContactMethod {
             head: self.contact_head(user, method),
             label: method.label.to_string(),
-            health: health(&method.health, is_canary),
+            health: wire_contact::ContactHealth {
+                sign_in_blocked: !method.health.unverified && needs_verification(self.state, user, method),
+                ..health(&method.health, is_canary)
+            },
             address: self.viewer.address(user, method, address),
             blacklisted: false,
             enabled: Some(
@@ -206,4 +211,17 @@ impl View<'_> {
 
 fn minutes(rule: &NotificationRule) -> u64 {
     rule.delay.as_secs().div_ceil(60)
+}
+
+pub(crate) fn role_of(role: wire::Role) -> Role {
+    match role {
+        wire::Role::Owner => Role::Owner,
+        wire::Role::Admin => Role::Admin,
+        wire::Role::User => Role::User,
+        wire::Role::LimitedUser => Role::LimitedUser,
+        wire::Role::Observer => Role::Observer,
+        wire::Role::ReadOnlyUser => Role::ReadOnlyUser,
+        wire::Role::ReadOnlyLimitedUser => Role::ReadOnlyLimitedUser,
+        wire::Role::RestrictedAccess => Role::RestrictedAccess,
+    }
 }

@@ -7,8 +7,8 @@ use super::{AddressError, is_edge, strip, to_usual_width, without_scheme};
 
 /// The longest address that mail servers carry (RFC 5321, 4.5.3.1.3, without the brackets).
 const BYTES_MAX: usize = 254;
-const KIND: &str = "an e-mail address";
-const HINT: &str = "give one such as ann@example.com";
+const KIND: &str = "a valid email address";
+const HINT: &str = "use the form ann@example.com";
 /// What separates addresses, or ends a sentence.
 const PUNCTUATION: [char; 4] = [',', ';', ':', '.'];
 
@@ -26,7 +26,7 @@ pub fn email(text: &str) -> Result<String, AddressError> {
     };
     let found = found.trim_matches(|c| is_edge(c) || PUNCTUATION.contains(&c));
     if found.len() > BYTES_MAX {
-        return Err(refused(&format!("it is longer than {BYTES_MAX} bytes")));
+        return Err(refused(&format!("the address is longer than {BYTES_MAX} bytes")));
     }
     let fits = |domain: &str| domain.starts_with('[') || invalid_domain(domain).is_none();
     match found.parse::<Address>() {
@@ -44,8 +44,9 @@ pub fn mailbox(text: &str) -> Result<Mailbox, AddressError> {
     if let Some(mailbox) = text.trim().parse::<Mailbox>().ok().filter(|it| email(it.email.as_ref()).is_ok()) {
         return Ok(mailbox);
     }
-    let address =
-        email(text)?.parse().map_err(|_| AddressError::new(text, KIND, "it cannot be written", HINT))?;
+    let address = email(text)?.parse().map_err(|_| {
+        AddressError::new(text, KIND, "the address cannot be encoded in an email header", HINT)
+    })?;
     let name =
         text.rsplit_once('<').map(|(name, _)| name.trim_matches(|c| is_edge(c) || c == '"').to_owned());
     Ok(Mailbox::new(name.filter(|name| !name.is_empty() && !name.contains('@')), address))
@@ -68,32 +69,32 @@ fn is_separator(c: char) -> bool {
 }
 
 fn several(text: &str) -> AddressError {
-    AddressError::new(text, KIND, "there are several in it", "give each address by itself")
+    AddressError::new(text, KIND, "it contains several addresses", "enter one address at a time")
 }
 
 fn cause(text: &str) -> String {
     let Some((name, domain)) = text.rsplit_once('@') else {
-        return if text.is_empty() { "it is empty" } else { "it has no @" }.to_owned();
+        return if text.is_empty() { "it is empty" } else { "the @ sign is missing" }.to_owned();
     };
     if name.is_empty() || domain.is_empty() {
-        format!("nothing stands {} the @", if name.is_empty() { "before" } else { "after" })
+        format!("there is nothing {} the @", if name.is_empty() { "before" } else { "after" })
     } else if text.contains(char::is_whitespace) {
-        "it has a space in it".to_owned()
+        "it contains a space".to_owned()
     } else if text.contains("..") {
-        "it has two dots in a row".to_owned()
+        "it contains consecutive dots".to_owned()
     } else if name.starts_with('.') || name.ends_with('.') {
         "the part before the @ begins or ends with a dot".to_owned()
     } else if let Some(odd) = invalid_domain(domain) {
         odd
     } else {
-        "mail servers do not take it".to_owned()
+        "mail servers would reject this address".to_owned()
     }
 }
 
-/// What a domain cannot have; the library leaves this check to the mail servers.
+/// What the domain cannot contain; the library leaves this check to the mail servers.
 fn invalid_domain(domain: &str) -> Option<String> {
     let odd = domain.chars().find(|c| !c.is_alphanumeric() && !matches!(c, '.' | '-' | '_'))?;
-    Some(format!("a domain cannot have `{}`", odd.escape_debug()))
+    Some(format!("the domain cannot contain `{}`", odd.escape_debug()))
 }
 
 #[cfg(test)]
@@ -142,22 +143,22 @@ mod tests {
     fn the_rest_is_refused_with_its_cause() {
         for (text, cause) in [
             ("", "it is empty"),
-            ("ann", "it has no @"),
-            ("@example.com", "nothing stands before the @"),
-            ("ann@", "nothing stands after the @"),
-            ("ann lee@example.com", "it has a space in it"),
-            ("ann@exam ple.com", "it has a space in it"),
-            ("ann@example..com", "it has two dots in a row"),
+            ("ann", "the @ sign is missing"),
+            ("@example.com", "there is nothing before the @"),
+            ("ann@", "there is nothing after the @"),
+            ("ann lee@example.com", "it contains a space"),
+            ("ann@exam ple.com", "it contains a space"),
+            ("ann@example..com", "it contains consecutive dots"),
             ("ann.@example.com", "the part before the @ begins or ends with a dot"),
-            ("ann@example,com", "a domain cannot have `,`"),
-            ("ann@example.com/x", "a domain cannot have `/`"),
-            ("ann@example.com, bob@example.com", "there are several in it"),
-            ("Ann <ann@example.com>, Bob <bob@example.com>", "there are several in it"),
-            ("bob@example.com <ann@example.com>", "there are several in it"),
+            ("ann@example,com", "the domain cannot contain `,`"),
+            ("ann@example.com/x", "the domain cannot contain `/`"),
+            ("ann@example.com, bob@example.com", "it contains several addresses"),
+            ("Ann <ann@example.com>, Bob <bob@example.com>", "it contains several addresses"),
+            ("bob@example.com <ann@example.com>", "it contains several addresses"),
         ] {
             let refused = email(text).unwrap_err().to_string();
             assert!(
-                refused.starts_with(&format!("`{text}` is not an e-mail address: {cause}; ")),
+                refused.starts_with(&format!("`{text}` is not a valid email address: {cause}; ")),
                 "{refused}"
             );
         }

@@ -25,13 +25,14 @@ pub struct AddressError {
     kind: &'static str,
     /// What is wrong, without quoting the text: `it has no @`.
     pub why: String,
-    /// What to do: `give one such as ann@example.com`.
+    /// What to do: `use the form ann@example.com`.
     pub cure: String,
 }
 
 impl AddressError {
     /// `kind` comes with its article.
     pub fn new(text: &str, kind: &'static str, why: &str, cure: impl Into<String>) -> Self {
+        let text = crate::error_text::hide_passwords(text);
         let mut shown: String = text.trim().chars().take(SHOWN_CHARS_MAX).collect();
         if shown.len() < text.trim().len() {
             shown.push('…');
@@ -46,6 +47,24 @@ impl From<AddressError> for String {
     }
 }
 
+/// The maximum size of an address of any kind. Every page copies its recipient's addresses into the journal.
+pub const BYTES_MAX: usize = 4_096;
+
+/// # Errors
+/// The address is too long to be stored.
+pub fn check_length(text: &str) -> Result<(), AddressError> {
+    if text.len() > BYTES_MAX {
+        let why = format!("it is {} bytes long", text.len());
+        return Err(AddressError::new(
+            text,
+            "a valid address",
+            &why,
+            format!("the limit is {BYTES_MAX} bytes"),
+        ));
+    }
+    Ok(())
+}
+
 /// The name of a device, which only the maker of its app can check.
 ///
 /// # Errors
@@ -53,7 +72,12 @@ impl From<AddressError> for String {
 pub fn device(text: &str) -> Result<String, AddressError> {
     let name = strip(text);
     if name.is_empty() {
-        return Err(AddressError::new(text, "a device", "it is empty", "give the name that its app shows"));
+        return Err(AddressError::new(
+            text,
+            "a valid device name",
+            "it is empty",
+            "use the name shown in the app",
+        ));
     }
     Ok(name)
 }

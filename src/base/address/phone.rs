@@ -8,8 +8,8 @@ const DIGITS_MAX: usize = 15;
 const DIGITS_MIN: usize = 3;
 /// `00` stands for `+` before at least as many digits; shorter numbers are internal ones.
 const INTERNATIONAL_DIGITS_MIN: usize = 9;
-const KIND: &str = "a telephone number";
-const HINT: &str = "give one such as +49 170 1234567";
+const KIND: &str = "a valid phone number";
+const HINT: &str = "use the form +49 170 1234567";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PhoneNumber {
@@ -33,6 +33,9 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
     if parameters.split(';').any(|it| it.trim().to_lowercase().starts_with("ext=")) {
         return Err(extended(text));
     }
+    if has_second_ending(dialled) {
+        return Err(AddressError::new(text, KIND, "it looks like two numbers", "enter only one number"));
+    }
     let mut abroad = dialled.starts_with('+');
     // `+49 (0)170`: the zero is for calls within the country.
     let dialled = if abroad { dialled.replacen("(0)", "", 1) } else { dialled.to_owned() };
@@ -44,7 +47,7 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
             None if matches!(c, 'x' | 'X' | 'e' | 'E' | '#') && digits.len() > DIGITS_MIN => {
                 return Err(extended(text));
             }
-            None => return Err(refused(&format!("`{}` is no digit", c.escape_debug()))),
+            None => return Err(refused(&format!("`{}` is not a digit", c.escape_debug()))),
         }
     }
     if let Some(rest) =
@@ -54,10 +57,10 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
         abroad = true;
     }
     let (country_code, number) = if abroad {
-        let (code, number) = split(&digits).ok_or_else(|| refused("it is too short"))?;
+        let (code, number) = split(&digits).ok_or_else(|| refused("the number is too short"))?;
         if let Some(given) = given.filter(|given| *given != code) {
-            let cause = format!("it begins with +{code}, but `country_code` is {given}");
-            return Err(AddressError::new(text, KIND, &cause, "leave one of them out"));
+            let cause = format!("the number starts with +{code}, but `country_code` is {given}");
+            return Err(AddressError::new(text, KIND, &cause, "remove one of them"));
         }
         (Some(code), number.to_owned())
     } else {
@@ -65,23 +68,27 @@ pub fn phone(text: &str, country_code: Option<u16>) -> Result<PhoneNumber, Addre
     };
     let code_digits = country_code.map_or(0, |code| code.to_string().len());
     match number.len() {
-        0 => Err(refused("it has no digits")),
+        0 => Err(refused("the number has no digits")),
         _ if country_code.is_some() && number.starts_with("00") => {
-            Err(refused("it has two zeros after the country's code"))
+            Err(refused("the country code is followed by two zeros"))
         }
-        n if n < DIGITS_MIN => Err(refused("it is too short")),
-        n if n + code_digits > DIGITS_MAX => Err(refused(&format!("it has more than {DIGITS_MAX} digits"))),
+        n if n < DIGITS_MIN => Err(refused("the number is too short")),
+        n if n + code_digits > DIGITS_MAX => {
+            Err(refused(&format!("the number has more than {DIGITS_MAX} digits")))
+        }
         _ => Ok(PhoneNumber { country_code, number }),
     }
 }
 
+/// `+49 30 1234578 / 79` and `+49 30 1234578 (2)`: a complete number, followed by a few more digits.
+fn has_second_ending(dialled: &str) -> bool {
+    let digits = |part: &str| part.chars().filter_map(digit).count();
+    let ending = dialled.rsplit_once('/').or_else(|| dialled.strip_suffix(')')?.rsplit_once('('));
+    ending.is_some_and(|(number, ending)| digits(number) >= INTERNATIONAL_DIGITS_MIN && digits(ending) <= 3)
+}
+
 fn extended(text: &str) -> AddressError {
-    AddressError::new(
-        text,
-        KIND,
-        "it has an extension, which cannot be dialled",
-        "give a number that rings by itself",
-    )
+    AddressError::new(text, KIND, "extensions cannot be dialed", "use a direct number")
 }
 
 /// The digit in the usual form: people also type Arabic, Persian and Indian ones.
@@ -154,23 +161,23 @@ mod tests {
     #[test]
     fn the_rest_is_refused_with_its_cause() {
         for (text, code, cause) in [
-            ("", None, "it has no digits"),
-            ("call me", None, "`c` is no digit"),
-            ("1-800-FLOWERS", None, "`F` is no digit"),
-            ("12", None, "it is too short"),
-            ("+49", None, "it has no digits"),
-            ("+49 170 1234567 ext. 12", None, "it has an extension"),
-            ("tel:+491701234567;ext=12", None, "it has an extension"),
-            ("1234567890123456", None, "it has more than 15 digits"),
+            ("", None, "the number has no digits"),
+            ("call me", None, "`c` is not a digit"),
+            ("1-800-FLOWERS", None, "`F` is not a digit"),
+            ("12", None, "the number is too short"),
+            ("+49", None, "the number has no digits"),
+            ("+49 170 1234567 ext. 12", None, "extensions cannot be dialed"),
+            ("tel:+491701234567;ext=12", None, "extensions cannot be dialed"),
+            ("1234567890123456", None, "the number has more than 15 digits"),
             (
                 "+49 170 1234567",
                 Some(1),
-                "it begins with +49, but `country_code` is 1; leave one of them out",
+                "the number starts with +49, but `country_code` is 1; remove one of them",
             ),
         ] {
             let refused = read(text, code).unwrap_err();
             assert!(
-                refused.starts_with(&format!("`{text}` is not a telephone number: {cause}")),
+                refused.starts_with(&format!("`{text}` is not a valid phone number: {cause}")),
                 "{refused}"
             );
         }

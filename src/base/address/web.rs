@@ -6,8 +6,8 @@ use url::{Host, Url};
 
 use super::{AddressError, strip, to_usual_width};
 
-const KIND: &str = "a URL";
-const HINT: &str = "give one such as https://example.com/hook";
+const KIND: &str = "a valid URL";
+const HINT: &str = "use the form https://example.com/hook";
 /// Names in internal networks, where both schemes are usual.
 const INTERNAL_NAMES: [&str; 7] = ["local", "localhost", "internal", "lan", "home", "corp", "test"];
 
@@ -16,6 +16,7 @@ const INTERNAL_NAMES: [&str; 7] = ["local", "localhost", "internal", "lan", "hom
 /// # Errors
 /// Nothing can be sent there.
 pub fn url(text: &str) -> Result<String, AddressError> {
+    super::check_length(text)?;
     let (typed, url) = read(text)?;
     // As it was typed, unless browsers, too, would read it as something else.
     let exact = typed.contains("://") && !typed.contains(char::is_control);
@@ -39,18 +40,18 @@ fn read(text: &str) -> Result<(String, Url), AddressError> {
     }
     let typed = match scheme(&typed) {
         Some("http" | "https") => Cow::Borrowed(&*typed),
-        Some(other) => return Err(refused(&format!("it begins with {other}, not http or https"), HINT)),
+        Some(other) => return Err(refused(&format!("the scheme must be http or https, not {other}"), HINT)),
         None => Cow::Owned(with_scheme(&typed).map_err(|error| match error {
             SchemeError::Ambiguous => {
                 let host = typed.trim_start_matches('/');
-                let cure = format!("write http://{host} or https://{host}");
-                refused("it does not say whether it is http or https", &cure)
+                let cure = format!("use http://{host} or https://{host}");
+                refused("the scheme is missing", &cure)
             }
             SchemeError::NoUrl(cause) => refused(&cause, HINT),
         })?),
     };
     let url = Url::parse(&typed).map_err(|error| match typed.contains(char::is_whitespace) {
-        true => refused("it has a space in it", HINT),
+        true => refused("it contains a space", HINT),
         false => refused(&error.to_string(), HINT),
     })?;
     check(&url).map_err(|cause| refused(&cause, HINT))?;
@@ -80,7 +81,7 @@ fn with_scheme(text: &str) -> Result<String, SchemeError> {
     let url =
         Url::parse(&format!("https://{rest}")).map_err(|error| SchemeError::NoUrl(error.to_string()))?;
     if !url.username().is_empty() {
-        return Err(SchemeError::NoUrl("it looks like an e-mail address".to_owned()));
+        return Err(SchemeError::NoUrl("it looks like an email address".to_owned()));
     }
     let public = match url.host() {
         Some(Host::Domain(name)) => {
@@ -94,18 +95,18 @@ fn with_scheme(text: &str) -> Result<String, SchemeError> {
         Some(80) => Ok(format!("http://{rest}")),
         None if public => Ok(format!("https://{rest}")),
         None if !rest.contains(['.', ':', '/']) && rest != "localhost" => {
-            Err(SchemeError::NoUrl("it has no host".to_owned()))
+            Err(SchemeError::NoUrl("the hostname is missing".to_owned()))
         }
         _ => Err(SchemeError::Ambiguous),
     }
 }
 
 fn check(url: &Url) -> Result<(), String> {
-    let host = url.host_str().filter(|host| !host.is_empty()).ok_or("it has no host")?;
+    let host = url.host_str().filter(|host| !host.is_empty()).ok_or("the hostname is missing")?;
     if host.trim_end_matches('.').split('.').any(str::is_empty) {
-        return Err("its host has a dot too many".to_owned());
+        return Err("the hostname contains an extra dot".to_owned());
     }
-    if url.port() == Some(0) { Err("there is no port 0".to_owned()) } else { Ok(()) }
+    if url.port() == Some(0) { Err("port 0 is not allowed".to_owned()) } else { Ok(()) }
 }
 
 #[cfg(test)]
@@ -138,26 +139,23 @@ mod tests {
 
     #[test]
     fn the_rest_is_refused_with_its_cause() {
-        const WHICH: &str = "it does not say whether it is http or https";
+        const WHICH: &str = "the scheme is missing";
         for (text, cause) in [
             ("", "it is empty"),
-            ("file:///etc/passwd", "it begins with file, not http or https"),
-            ("htps://example.com", "it begins with htps, not http or https"),
-            (
-                "localhost:8080/x",
-                "it does not say whether it is http or https; write http://localhost:8080/x or",
-            ),
+            ("file:///etc/passwd", "the scheme must be http or https, not file"),
+            ("htps://example.com", "the scheme must be http or https, not htps"),
+            ("localhost:8080/x", "the scheme is missing; use http://localhost:8080/x or"),
             ("10.0.0.7/x", WHICH),
             ("grafana.internal", WHICH),
             ("example.com:8443", WHICH),
-            ("hook", "it has no host"),
-            ("ann@example.com", "it looks like an e-mail address"),
+            ("hook", "the hostname is missing"),
+            ("ann@example.com", "it looks like an email address"),
             ("https://", "empty host"),
-            ("https://exa mple.com", "it has a space in it"),
-            ("https://example..com", "its host has a dot too many"),
+            ("https://exa mple.com", "it contains a space"),
+            ("https://example..com", "the hostname contains an extra dot"),
         ] {
             let refused = url(text).unwrap_err().to_string();
-            assert!(refused.starts_with(&format!("`{text}` is not a URL: {cause}")), "{refused}");
+            assert!(refused.starts_with(&format!("`{text}` is not a valid URL: {cause}")), "{refused}");
         }
     }
 

@@ -5,8 +5,8 @@ use windows_timezones::WindowsTimezone;
 
 use super::{AddressError, strip, to_usual_width};
 
-const KIND: &str = "a time zone";
-const HINT: &str = "give one such as Europe/Berlin";
+const KIND: &str = "a valid time zone";
+const HINT: &str = "use a name such as Europe/Berlin";
 /// How many first letters two names must share for one to be suggested for the other.
 const ALIKE_CHARS_MIN: usize = 3;
 /// The last parts of old names that several countries have: they are ambiguous.
@@ -23,6 +23,23 @@ const REGIONS: &[&str] = &[
     "atlantic",
     "general",
     "continental",
+];
+
+/// What people most likely mean by an abbreviation, or by a large city that has no zone of its own. These are only suggested.
+const USUAL_ZONES: &[(&str, &[&str])] = &[
+    (
+        "America/Los_Angeles",
+        &["pt", "pst", "pdt", "pacific", "sanfrancisco", "seattle", "portland", "sandiego"],
+    ),
+    ("America/Denver", &["mt", "mdt", "mountain"]),
+    ("America/Chicago", &["ct", "cst", "cdt", "austin", "dallas", "houston"]),
+    ("America/New_York", &["et", "edt", "eastern", "boston", "atlanta", "miami"]),
+    ("Europe/London", &["bst", "manchester", "edinburgh"]),
+    ("Europe/Berlin", &["cest", "munich", "frankfurt", "hamburg"]),
+    ("Asia/Kolkata", &["ist", "india", "bangalore", "bengaluru", "mumbai", "delhi", "newdelhi"]),
+    ("Asia/Shanghai", &["beijing", "shenzhen"]),
+    ("Asia/Tokyo", &["jst", "osaka"]),
+    ("Australia/Sydney", &["aest", "aedt"]),
 ];
 
 /// The IANA name of the zone that `text` means: `Europe/Berlin` for `europe/berlin`, `Berlin` and `W. Europe Standard Time`.
@@ -66,24 +83,25 @@ fn unknown_zone(text: &str, typed: &str, wanted: &str, named: &[String]) -> Addr
     let upper = typed.to_uppercase();
     let distance = upper.trim_start_matches("UTC").trim_start_matches("GMT").trim();
     if distance.starts_with(['+', '-']) {
-        let cause = "an offset from UTC does not include summer time";
-        return AddressError::new(text, KIND, cause, "give a place such as Europe/Berlin");
+        let cause = "a UTC offset does not account for daylight saving time";
+        return AddressError::new(text, KIND, cause, "use a name such as Europe/Berlin");
     }
+    let usual = USUAL_ZONES.iter().find(|(_, names)| names.contains(&wanted)).map(|(zone, _)| *zone);
+    let suggestion =
+        |zone: Option<&str>| zone.map_or_else(|| HINT.to_owned(), |zone| format!("did you mean {zone}?"));
     if (2..=4).contains(&typed.len()) && typed.chars().all(|c| c.is_ascii_uppercase()) {
-        let cause = "an abbreviation is ambiguous";
-        return AddressError::new(text, KIND, cause, "give a place such as Europe/Berlin");
+        let cause = "abbreviations are ambiguous";
+        return AddressError::new(text, KIND, cause, suggestion(usual));
     }
     let last = wanted.rsplit('/').next().unwrap_or(wanted);
     let alike = |name: &String| city(name).chars().zip(last.chars()).take_while(|(a, b)| a == b).count();
     let nearest = named.iter().filter(|name| name.contains('/')).max_by_key(|name| alike(name));
-    let cure = match nearest.filter(|name| alike(name) >= ALIKE_CHARS_MIN) {
-        Some(name) => format!("did you mean {name}?"),
-        None => HINT.to_owned(),
-    };
+    let cure =
+        suggestion(usual.or(nearest.filter(|name| alike(name) >= ALIKE_CHARS_MIN).map(String::as_str)));
     AddressError::new(
         text,
         KIND,
-        if typed.is_empty() { "it is empty" } else { "there is none of this name" },
+        if typed.is_empty() { "it is empty" } else { "the name is not recognized" },
         cure,
     )
 }
@@ -117,15 +135,20 @@ mod tests {
     #[test]
     fn the_rest_is_refused_with_its_cause() {
         for (text, expected) in [
-            ("", "it is empty; give one such as Europe/Berlin"),
-            ("Mars/Base", "there is none of this name; "),
-            ("Europe/Berln", "there is none of this name; did you mean Europe/Berlin?"),
-            ("UTC+2", "an offset from UTC does not include summer time; give a place"),
-            ("CEST", "an abbreviation is ambiguous; give a place"),
-            ("Pacific", "there is none of this name; "),
+            ("", "it is empty; use a name such as Europe/Berlin"),
+            ("Mars/Base", "the name is not recognized; "),
+            ("Europe/Berln", "the name is not recognized; did you mean Europe/Berlin?"),
+            ("UTC+2", "a UTC offset does not account for daylight saving time; use a name"),
+            ("XYZT", "abbreviations are ambiguous; use a name"),
+            ("PST", "abbreviations are ambiguous; did you mean America/Los_Angeles?"),
+            ("San Francisco", "the name is not recognized; did you mean America/Los_Angeles?"),
+            ("Pacific", "the name is not recognized; "),
         ] {
             let refused = time_zone(text).unwrap_err().to_string();
-            assert!(refused.starts_with(&format!("`{text}` is not a time zone: {expected}")), "{refused}");
+            assert!(
+                refused.starts_with(&format!("`{text}` is not a valid time zone: {expected}")),
+                "{refused}"
+            );
         }
     }
 

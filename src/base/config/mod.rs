@@ -2,6 +2,7 @@
 //!
 //! An unknown key or a bad value is an error that says where it is and what would be right; nothing is guessed.
 
+mod hidden_space;
 mod paths;
 mod postgres;
 mod problem;
@@ -10,6 +11,7 @@ mod store;
 mod suggest;
 mod value;
 
+pub use hidden_space::find_hidden_space;
 pub use paths::BaseDirs;
 pub use postgres::{ChannelBinding, Postgres, PostgresUrl, Replication, SslMode, TlsVerify};
 pub use problem::{Error, Problem};

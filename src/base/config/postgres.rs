@@ -18,8 +18,7 @@ const DEFAULT_NAME: &str = "pd";
 /// The characters that are percent-encoded when a URL is printed.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
-const NO_PASSWORD: &str =
-    "the store's password goes into `password_file` of [store.postgres], never into its address";
+const NO_PASSWORD: &str = "the URL must not contain a password: use `password_file` in [store.postgres]";
 
 /// `postgres://user@host[:port],host,…/database?schema=pd&sslmode=disable`. Without a password, because it is printed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -100,7 +99,7 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
     let tls = tls_files(section);
     let replication = section.text("replication", |text| {
         text.parse()
-            .map_err(|_| "expected \"standby\" (a synchronous one), \"storage\" or \"none\"".to_owned())
+            .map_err(|_| "expected \"standby\" (a synchronous standby), \"storage\" or \"none\"".to_owned())
     });
     let tls_verify = section.text("tls_verify", |text| {
         text.parse().map_err(|_| "expected \"full\", \"ca\" or \"none\"".to_owned())
@@ -110,7 +109,7 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
     if tls_verify == Some(TlsVerify::Ca) && !section.has("ca") {
         section.report_key(
             "tls_verify",
-            "tls_verify = \"ca\" needs `ca`",
+            "tls_verify = \"ca\" requires `ca`",
             "set `ca` to the PEM file of the database's CA",
         );
     }
@@ -167,7 +166,11 @@ impl PostgresUrl {
     fn set_option(&mut self, name: &str, value: String) -> Result<(), &'static str> {
         match (name, value.as_str()) {
             ("schema", schema) if is_identifier(schema) => self.schema = value,
-            ("schema", _) => return Err("expected a schema of 1 to 48 of a-z, 0-9 and `_`, a letter first"),
+            ("schema", _) => {
+                return Err(
+                    "expected a schema name of 1 to 48 characters (a-z, 0-9 and `_`) that starts with a letter",
+                );
+            }
             ("sslmode", "disable") => self.ssl_mode = Some(SslMode::Disable),
             ("sslmode", "require" | "verify-ca" | "verify-full") => self.ssl_mode = Some(SslMode::VerifyFull),
             ("sslmode", _) => {
@@ -175,7 +178,7 @@ impl PostgresUrl {
             }
             ("sslrootcert", "system") => self.uses_system_roots = true,
             ("sslrootcert" | "sslcert" | "sslkey", _) => {
-                return Err("these files go into `ca`, `cert` and `key` of [store.postgres]");
+                return Err("set these files with `ca`, `cert` and `key` in [store.postgres]");
             }
             ("channel_binding", mode) => {
                 self.channel_binding =
@@ -184,7 +187,7 @@ impl PostgresUrl {
             // pd always looks for the primary.
             ("target_session_attrs", "any" | "read-write" | "primary") => {}
             ("target_session_attrs", _) => {
-                return Err("pd needs the primary: use `target_session_attrs=read-write`");
+                return Err("pd must connect to the primary: use `target_session_attrs=read-write`");
             }
             // For libpq, 0 means no limit. Here the default applies, because a failover depends on it.
             ("connect_timeout", "0") => self.connect_timeout = None,

@@ -43,7 +43,7 @@ impl<'a> Reader<'a> {
             Ok(table) => table,
             Err(error) => {
                 let message = error.message().lines().collect::<Vec<_>>().join(", ");
-                self.report(error.span().unwrap_or(0..0), message, None);
+                self.report(error.span().unwrap_or(0..0), message, super::find_hidden_space(self.text));
                 return Err(Error::Invalid(self.problems.into_inner()));
             }
         };
@@ -94,7 +94,7 @@ impl<'r, 'a> Section<'r, 'a> {
         match number.filter(|number| range.contains(number)) {
             Some(number) => Some(number),
             None => {
-                let message = format!("`{key}` is {}", shown(value));
+                let message = format!("invalid value for `{key}`: {}", shown(value));
                 let hint = format!("expected a whole number from {} to {}", range.start(), range.end());
                 self.reader.report(span, message, Some(hint));
                 None
@@ -107,7 +107,7 @@ impl<'r, 'a> Section<'r, 'a> {
         let truth = value.as_bool();
         if truth.is_none() {
             let hint = "expected true or false, without quotes".to_owned();
-            self.reader.report(span, format!("`{key}` is {}", shown(value)), Some(hint));
+            self.reader.report(span, format!("invalid value for `{key}`: {}", shown(value)), Some(hint));
         }
         truth
     }
@@ -123,9 +123,8 @@ impl<'r, 'a> Section<'r, 'a> {
         let table = self.take(key).and_then(|(span, value)| {
             let table = value.as_table();
             if table.is_none() {
-                let hint =
-                    format!("expected a table: write [{path}] on a line of its own, and its keys below");
-                self.reader.report(span, format!("`{key}` is {}", shown(value)), Some(hint));
+                let hint = format!("expected a table: put [{path}] on its own line, followed by its keys");
+                self.reader.report(span, format!("invalid value for `{key}`: {}", shown(value)), Some(hint));
             }
             table
         });
@@ -140,7 +139,7 @@ impl<'r, 'a> Section<'r, 'a> {
             let path = outer.join(name.get_ref());
             let table = value.get_ref().as_table();
             if table.is_none() {
-                let message = format!("`{}` is {}", name.get_ref(), shown(value.get_ref()));
+                let message = format!("invalid value for `{}`: {}", name.get_ref(), shown(value.get_ref()));
                 self.reader.report(value.span(), message, Some(format!("expected a table: [{path}]")));
             }
             let section = Section { reader: self.reader, path, table, read_keys: Vec::new() };
@@ -190,8 +189,8 @@ impl<'r, 'a> Section<'r, 'a> {
     pub fn require_both(&self, one: &str, other: &str) {
         if self.has(one) != self.has(other) {
             let present = if self.has(one) { one } else { other };
-            let message = format!("`{one}` and `{other}` go together");
-            self.report_key(present, message, "expected both, or neither");
+            let message = format!("`{one}` and `{other}` must be set together");
+            self.report_key(present, message, "set both or neither");
         }
     }
 
@@ -225,10 +224,12 @@ impl<'r, 'a> Section<'r, 'a> {
     ) -> Option<T> {
         let parsed = match value.as_str() {
             Some(text) => parse(text),
-            None => Err("expected text in quotes".to_owned()),
+            None => Err("expected a quoted string".to_owned()),
         };
         parsed
-            .map_err(|hint| self.reader.report(span, format!("`{key}` is {}", shown(value)), Some(hint)))
+            .map_err(|hint| {
+                self.reader.report(span, format!("invalid value for `{key}`: {}", shown(value)), Some(hint))
+            })
             .ok()
     }
 
@@ -243,11 +244,11 @@ impl<'r, 'a> Section<'r, 'a> {
 
 fn shown(value: &DeValue<'_>) -> String {
     match value {
-        DeValue::String(text) if text.chars().count() > SHOWN_CHARS_MAX => {
+        DeValue::String(text) => {
+            let text = crate::error_text::hide_passwords(text);
             let beginning: String = text.chars().take(SHOWN_CHARS_MAX).collect();
-            format!("{:?}…", beginning)
+            format!("{beginning:?}{}", if beginning.len() < text.len() { "…" } else { "" })
         }
-        DeValue::String(text) => format!("{text:?}"),
         DeValue::Integer(number) => number.as_str().to_owned(),
         DeValue::Float(number) => number.as_str().to_owned(),
         DeValue::Boolean(truth) => truth.to_string(),

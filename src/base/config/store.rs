@@ -103,8 +103,8 @@ fn cassandra(section: &mut Section<'_, '_>) -> Cassandra {
     section.finish();
     section.require_both("username", "password_file");
     if section.has("cert") && !section.has("ca") {
-        let hint = "expected `ca`, the PEM file of the authority that signed the nodes' certificates";
-        section.report_key("cert", "`cert` needs `ca`", hint);
+        let hint = "set `ca` to the PEM file of the CA that signed the nodes' certificates";
+        section.report_key("cert", "`cert` requires `ca`", hint);
     }
     Cassandra { login: username.zip(password), tls, commitlog_sync }
 }
@@ -174,8 +174,8 @@ impl FromStr for StoreUrl {
         }
         match text.strip_prefix("cassandra://") {
             Some(rest) => cassandra_url(rest).map(Self::Cassandra),
-            None => Err("expected \"sqlite:PATH\", where a relative path starts at the data directory, \
-                         \"postgres://USER@HOST,HOST/DATABASE\" or \"cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER\""
+            None => Err("expected \"sqlite:PATH\" (relative to the data directory), \
+                 \"postgres://USER@HOST,HOST/DATABASE\" or \"cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER\""
                 .to_owned()),
         }
     }
@@ -185,8 +185,7 @@ fn cassandra_url(rest: &str) -> Result<CassandraUrl, String> {
     const EXPECTED: &str = "expected \"cassandra://HOST[:PORT],HOST/KEYSPACE?dc=DATACENTER\"";
     if rest.contains('@') {
         return Err(
-            "the store's user and password go into `username` and `password_file` of [store.cassandra], \
-                    never into its address"
+            "the URL must not contain credentials: use `username` and `password_file` in [store.cassandra]"
                 .to_owned(),
         );
     }
@@ -195,15 +194,16 @@ fn cassandra_url(rest: &str) -> Result<CassandraUrl, String> {
     let hosts = parse_hosts(hosts, CQL_PORT).ok_or(EXPECTED)?;
     if !is_identifier(keyspace) {
         return Err(
-            "expected a keyspace after the slash: 1 to 48 of a-z, 0-9 and `_`, a letter first".to_owned()
+            "expected a keyspace after the slash: 1 to 48 characters (a-z, 0-9 and `_`), starting with a letter".to_owned()
         );
     }
-    let datacenter = match query {
-        None => None,
-        Some(query) => Some(query.strip_prefix("dc=").filter(|name| is_name(name)).ok_or(
-            "after the question mark, expected only `dc=` and the name of a datacenter as the nodes know it",
-        )?),
-    };
+    let datacenter =
+        match query {
+            None => None,
+            Some(query) => Some(query.strip_prefix("dc=").filter(|name| is_name(name)).ok_or(
+                "the only supported URL parameter is `dc=`, followed by a Cassandra datacenter name",
+            )?),
+        };
     Ok(CassandraUrl { hosts, keyspace: keyspace.to_owned(), datacenter: datacenter.map(str::to_owned) })
 }
 
@@ -273,8 +273,8 @@ impl FromStr for CommitlogSync {
         match text {
             "batch-or-group" => Ok(Self::BatchOrGroup),
             "any" => Ok(Self::Any),
-            _ => Err("expected \"batch-or-group\", or \"any\" to trust nodes that answer before a write is on their \
-                      disks"
+            _ => Err("expected \"batch-or-group\", or \"any\" to allow nodes that acknowledge writes before syncing \
+                 them to disk"
                 .to_owned()),
         }
     }

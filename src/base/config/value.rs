@@ -24,7 +24,7 @@ const DURATION_UNITS: [(&str, u64); 5] =
 /// What would be right.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let millis = quantity(text, &DURATION_UNITS, "(ms, s, m, h, d), such as \"30s\" or \"400d\"")?;
-    millis.map(Duration::from_millis).ok_or_else(|| "this is too long".to_owned())
+    millis.map(Duration::from_millis).ok_or_else(|| "the duration is too long".to_owned())
 }
 
 /// Writes a duration as [`duration`] reads it, in the largest unit that is exact: `90m`.
@@ -42,7 +42,7 @@ pub fn exact_duration(duration: Duration) -> String {
 pub fn size(text: &str) -> Result<u64, String> {
     const UNITS: [(&str, u64); 3] = [("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)];
     let bytes = quantity(text, &UNITS, "(KiB, MiB, GiB), such as \"64MiB\"")?;
-    bytes.ok_or_else(|| "this is too large".to_owned())
+    bytes.ok_or_else(|| "the size is too large".to_owned())
 }
 
 /// A whole number times its unit; `None`: too much.
@@ -68,11 +68,7 @@ pub fn path(text: &str) -> Result<PathBuf, String> {
 /// # Errors
 /// What would be right.
 pub fn non_empty(text: &str) -> Result<String, String> {
-    if text.is_empty() {
-        Err("expected something between the quotes".to_owned())
-    } else {
-        Ok(text.to_owned())
-    }
+    if text.is_empty() { Err("expected a non-empty string".to_owned()) } else { Ok(text.to_owned()) }
 }
 
 /// An e-mail address, perhaps with a name.
@@ -80,8 +76,7 @@ pub fn non_empty(text: &str) -> Result<String, String> {
 /// # Errors
 /// What would be right.
 pub fn mailbox(text: &str) -> Result<Mailbox, String> {
-    const EXPECTED: &str =
-        "expected an e-mail address, such as \"pd@example.com\" or \"pd <pd@example.com>\"";
+    const EXPECTED: &str = "expected an email address, such as \"pd@example.com\" or \"pd <pd@example.com>\"";
     address::mailbox(text).map_err(|refused| format!("{}: {EXPECTED}", refused.why))
 }
 
@@ -140,7 +135,7 @@ impl FromStr for Cidr {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let expected =
-            || "expected a network such as \"10.0.0.0/8\" or \"fd00::/8\", or one address".to_owned();
+            || "expected an IP address or a CIDR range, such as \"10.0.0.0/8\" or \"fd00::/8\"".to_owned();
         // `IpNet`'s parser rejects a bare address, and its error does not say what is wrong.
         let (address, bits) = match text.split_once('/') {
             Some((address, bits)) => (address, Some(bits)),
@@ -149,9 +144,7 @@ impl FromStr for Cidr {
         let address: IpAddr = address.parse().map_err(|_| expected())?;
         let most = if address.is_ipv4() { 32 } else { 128 };
         let bits = bits.map_or(Ok(most), str::parse).map_err(|_| expected())?;
-        IpNet::new(address, bits)
-            .map(Self)
-            .map_err(|_| format!("the number after the slash is at most {most} here"))
+        IpNet::new(address, bits).map(Self).map_err(|_| format!("the prefix length must be at most {most}"))
     }
 }
 
@@ -194,7 +187,9 @@ impl FromStr for Relay {
             _ => return Err(EXPECTED.to_owned()),
         };
         if !url.username().is_empty() || url.password().is_some() {
-            return Err("a relay's user and password go into `username` and `password_file`".to_owned());
+            return Err(
+                "the relay URL must not contain credentials: use `username` and `password_file`".to_owned()
+            );
         }
         let host = url.host_str().filter(|host| !host.is_empty()).ok_or(EXPECTED)?;
         if !matches!(url.path(), "" | "/") || url.query().is_some() {
@@ -222,7 +217,8 @@ impl fmt::Display for Relay {
 /// # Errors
 /// What would be right.
 pub fn helo(text: &str) -> Result<String, String> {
-    const EXPECTED: &str = "expected this machine's full name, such as \"pd.example.com\", or its address";
+    const EXPECTED: &str =
+        "expected this host's fully qualified name, such as \"pd.example.com\", or its IP address";
     let bare = text.trim().trim_start_matches('[').trim_end_matches(']').trim_start_matches("IPv6:");
     if let Ok(address) = bare.parse() {
         return Ok(address_literal(address));

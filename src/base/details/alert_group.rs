@@ -211,7 +211,7 @@ impl Alert {
     fn item(&self) -> Vec<String> {
         let mut lines = self.lines();
         if lines.is_empty() {
-            lines.push("the same as the others".to_owned());
+            lines.push("same as the other alerts".to_owned());
         }
         let indented = |(n, line): (usize, String)| match n {
             0 => format!("- {line}"),

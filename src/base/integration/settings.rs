@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::fields::is_default;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Settings {
-    /// Unique, regardless of case.
+    /// The integration's email address. Must be unique, ignoring case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub integration_email: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -19,12 +20,12 @@ pub struct Settings {
     pub email_filter_mode: Option<FilterMode>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_filters: Option<Vec<Filter>>,
-    /// The first that matches decides.
+    /// The rules for parsing emails. The first matching parser is applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_parsers: Option<Vec<Parser>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_parsing_fallback: Option<Fallback>,
-    /// An addition of `pd`.
+    /// The types of automatic email to accept instead of ignoring them. A `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_accepts: Option<Vec<AutomaticMail>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -55,19 +56,20 @@ impl Settings {
     }
 }
 
-/// What the responders count that an alert of Opsgenie's API names.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// How to handle the responders named in an alert sent through the Opsgenie API. `instead` (the default)
+/// pages them instead of the integration's service, `also` pages both, and `ignored` pages only the service.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NamedResponders {
-    /// They are paged instead of the integration's service.
+    /// The responders are paged instead of the integration's service.
     #[default]
     Instead,
     Also,
     Ignored,
 }
 
-/// Which mails open an incident.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// Determines which emails open an incident.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Opening {
     #[serde(alias = "")]
@@ -77,7 +79,7 @@ pub enum Opening {
     UseRules,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub enum FilterMode {
     #[serde(rename = "all-email", alias = "")]
     Off,
@@ -87,10 +89,10 @@ pub enum FilterMode {
     All,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Filter {
-    /// PagerDuty's clients send one; it has no meaning.
+    /// Accepted for compatibility with PagerDuty clients, but not used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<Value>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -107,7 +109,7 @@ pub struct Filter {
     pub from_email_regex: Option<String>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum MatchMode {
     Match,
@@ -115,10 +117,10 @@ pub enum MatchMode {
     Always,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Parser {
-    /// PagerDuty's clients send one; it has no meaning.
+    /// Accepted for compatibility with PagerDuty clients, but not used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<Value>,
     pub action: ParserAction,
@@ -127,14 +129,14 @@ pub struct Parser {
     pub value_extractors: Vec<Extractor>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ParserAction {
     Trigger,
     Resolve,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Predicate {
     #[serde(rename = "type")]
@@ -147,7 +149,7 @@ pub struct Predicate {
     pub children: Option<Vec<Predicate>>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum PredicateKind {
     All,
@@ -158,7 +160,7 @@ pub enum PredicateKind {
     Regex,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Part {
     Subject,
@@ -167,13 +169,14 @@ pub enum Part {
     FromAddresses,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Extractor {
     #[serde(rename = "type")]
     pub kind: ExtractorKind,
     pub part: Part,
-    /// `incident_key` is the dedup key; others become details.
+    /// The name of the extracted value. `incident_key` sets the dedup key, and any other name adds a custom
+    /// detail.
     pub value_name: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regex: Option<String>,
@@ -183,7 +186,7 @@ pub struct Extractor {
     pub ends_before: Option<String>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ExtractorKind {
     Entire,
@@ -191,8 +194,8 @@ pub enum ExtractorKind {
     Between,
 }
 
-/// For a mail that no parser matches.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// What to do with an email that no parser matches.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Fallback {
     #[serde(alias = "")]
@@ -200,19 +203,20 @@ pub enum Fallback {
     Discard,
 }
 
-/// Mails that open nothing, unless an integration accepts them: some senders mark their alarms like these.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// Types of automatic email that are ignored by default. An integration can accept them, because some alert
+/// sources send emails that look like these.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AutomaticMail {
     AutomaticReplies,
     Bounces,
 }
 
-/// Where the fields of an event are in the body of a webhook, in the language of event rules.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Templates that map a webhook payload to event fields, written in the same language as event rules.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Templates {
-    /// The path of a list with an item for each alert, such as `data.alerts`.
+    /// The path of a list that contains one item per alert, such as `data.alerts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub each: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -235,10 +239,10 @@ pub struct Templates {
     pub group: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<String>,
-    /// When the sender's state changed, by which late events are recognised.
+    /// When the alert changed state at its source. Used to ignore events that arrive out of order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changed_at: Option<String>,
-    /// URLs by their texts.
+    /// URL templates, keyed by link text.
     #[serde(default, skip_serializing_if = "is_default")]
     pub links: BTreeMap<String, String>,
 }

@@ -1,17 +1,22 @@
 //! What a message says, composed once for all channels: what is broken, where, since when, how bad, why the reader gets it,
 //! and what to do. Each channel shows as much of it as it has room for.
 
+mod briefing;
+#[cfg(test)]
+mod major_incident_tests;
 mod speech;
 #[cfg(test)]
 pub(super) mod tests;
 
 use std::sync::Arc;
 
+use self::briefing::{briefing, is_personal};
+use crate::summary::{alert_count, merged_into, purpose_label};
 use pd_base::details::{Details, Link, capitalised, one_line};
 use pd_base::zone::Zone;
 use pd_domain::event::Severity;
-use pd_domain::incident::{Alert, EscalateReason, Incident, LogEntryKind, StoredEvent};
-use pd_domain::purpose::Purpose;
+use pd_domain::incident::Status;
+use pd_domain::incident::{Alert, Incident, StoredEvent};
 use pd_domain::user::Urgency;
 use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
 
@@ -50,8 +55,8 @@ pub(super) struct Content {
 pub(super) struct IncidentContent {
     pub(super) number: u64,
     pub(super) title: String,
-    /// What the title begins with in a list, if the reader is not simply to respond: `Reminder: `.
-    pub(super) kind: &'static str,
+    /// What the title begins with in a list: `P1 Reminder: `. May be empty.
+    pub(super) kind: String,
     pub(super) service: String,
     /// `high` or `low`.
     pub(super) urgency: &'static str,
@@ -66,8 +71,14 @@ pub(super) struct IncidentContent {
     pub(super) place: String,
     /// Why the reader gets this, where that is not obvious: a sentence, or several lines.
     pub(super) why: Option<String>,
-    /// Whether a user has escalated it to the reader, so that even a short message says `why`.
-    is_handed_on: bool,
+    /// Whether `why` is from a person, so that even a short message has it.
+    pub(super) is_personal: bool,
+    /// Whether the message only informs or reminds.
+    is_follow_up: bool,
+    /// The bridge, the lead and the latest update, each with its label.
+    pub(super) briefing: Vec<(&'static str, String)>,
+    /// `40 alerts`; `None` for a single one.
+    alert_count: Option<String>,
     /// What somebody wrote who opened it by hand; may be empty.
     pub(super) description: String,
     /// A line for each of several alerts.
@@ -97,10 +108,10 @@ impl Content {
             MessageKind::Incidents(_) => (None, None),
             MessageKind::Shift(_) => {
                 let zone = message.to.zone.name();
-                (None, Some(format!("Times are in {zone}. `pd oncall` shows who is on call.")))
+                (None, Some(format!("Times are in {zone}. Run `pd oncall` to see who is on call.")))
             }
-            MessageKind::OptedOut => (None, Some("Your reply has changed no incident.".to_owned())),
-            MessageKind::Notice(notice) => {
+            MessageKind::OptedOut => (None, Some("Your reply did not affect any incidents.".to_owned())),
+            MessageKind::Notice(notice) | MessageKind::OutagePage(notice) => {
                 let text = notice
                     .url
                     .iter()
@@ -136,7 +147,7 @@ impl Content {
             return format!("{}\n{url}", cut(&self.headline, chars_max - url.len() - 1, "..."));
         }
         let Some(first) = self.incidents.first() else {
-            let confirm = self.confirm_url.as_ref().map(|url| format!(". To confirm it, open {url}"));
+            let confirm = self.confirm_url.as_ref().map(|url| format!(". To confirm, open {url}"));
             return cut(&format!("{}{}", self.headline, confirm.unwrap_or_default()), chars_max, "...");
         };
         let link = format!("\n{}", first.url);
@@ -144,9 +155,12 @@ impl Content {
         let (room, link) = room.map_or((chars_max, ""), |room| (room, link.as_str()));
         let severity = if first.severity.is_empty() { first.urgency } else { first.severity };
         let more = match self.incidents.len() {
-            0 | 1 => String::new(),
+            0 | 1 => first.alert_count.as_ref().map(|count| format!(" [{count}]")).unwrap_or_default(),
             several => format!(" +{} more", several - 1),
         };
+        if first.is_personal {
+            return first.short_personal(room, &more) + link;
+        }
         let end = simple_signs(&format!(" ({}, {severity}){more}", cut(&first.service, 40, "...")));
         let title = simple_signs(&format!("#{} {}{}", first.number, first.kind, first.title));
         // The service is worth less than the last words of a title that fits.
@@ -156,8 +170,7 @@ impl Content {
         let mut text = cut(&title, room.saturating_sub(end.chars().count()), "...") + &end;
         let said: Vec<_> =
             first.events.iter().flat_map(|event| &event.alerts).map(|it| it.trim_end_matches('.')).collect();
-        let said = first.why.clone().filter(|_| first.is_handed_on).unwrap_or_else(|| said.join("; "));
-        let said = simple_signs(&format!(": {said}"));
+        let said = simple_signs(&format!(": {}", said.join("; ")));
         let left = room.saturating_sub(text.chars().count());
         if self.incidents.len() == 1 && said.len() > 2 && left >= SHORT_CHARS_MIN {
             text += &cut(&said, left, "...");
@@ -182,12 +195,15 @@ impl Content {
                 Some(code) => {
                     let page = self.confirm_url.as_ref().map(|url| format!("open {url} or "));
                     let page = page.unwrap_or_default();
-                    format!("To confirm that this reaches {}, {page}run: pd user verify {code}", self.user)
+                    format!(
+                        "To verify this contact method for {}, {page}run: pd user verify {code}",
+                        self.user
+                    )
                 }
                 None => match (&self.confirm_url, &self.remark) {
                     (Some(url), _) => format!("To confirm that pages reach {}, open {url}", self.user),
                     (None, Some(remark)) => remark.clone(),
-                    (None, None) => format!("This is a test for {}. There is nothing to do.", self.user),
+                    (None, None) => format!("This is a test for {}. No action is needed.", self.user),
                 },
             });
         }
@@ -252,12 +268,21 @@ impl IncidentContent {
             service: one_line(&about.service_name),
             urgency: incident.urgency.as_str(),
             severity: worst.map_or("", |alert| alert.severity().as_str()),
-            mark: if incident.is_open() { mark(worst.map(Alert::severity), incident.urgency) } else { "✅" },
-            status: incident.status.as_str(),
-            since: zone.format_with_zone(incident.created_at),
+            mark: match incident.status {
+                Status::Resolved { .. } if merged_into(about).is_some() => "🔀",
+                Status::Resolved { .. } => "✅",
+                Status::Triggered | Status::Acknowledged => {
+                    mark(worst.map(Alert::severity), incident.urgency)
+                }
+            },
+            status: if merged_into(about).is_some() { "merged" } else { incident.status.as_str() },
+            since: zone.format_with_zone(incident.started_at()),
             place: worst.map(|alert| place(alert, &senders)).unwrap_or_default(),
             why: about.explanation.as_deref().map(lines),
-            is_handed_on: about.purpose == Purpose::Escalated && is_escalated_by_user(incident),
+            is_personal: is_personal(about),
+            is_follow_up: !purpose_label(about).is_empty(),
+            briefing: briefing(about),
+            alert_count: alert_count(about),
             description: cut_bytes(
                 &incident.details.as_deref().map(lines).unwrap_or_default(),
                 DETAILS_BYTES_MAX,
@@ -290,8 +315,34 @@ impl IncidentContent {
             .chain([facts])
             .chain(place)
             .chain([since])
-            .chain(self.why.as_deref().map(capitalised));
+            .chain(self.why.as_deref().map(capitalised))
+            .chain(self.briefing_lines());
         parts.collect::<Vec<_>>().join("\n")
+    }
+
+    pub(super) fn briefing_lines(&self) -> impl Iterator<Item = String> {
+        self.briefing.iter().map(|(label, value)| format!("{label}: {value}"))
+    }
+
+    /// A short text in which the title gives way to what a person wrote, and that gives way to the bridge.
+    fn short_personal(&self, chars_max: usize, more: &str) -> String {
+        let length = |text: &str| text.chars().count();
+        let why = capitalised(self.why.as_deref().unwrap_or_default());
+        let mut briefing = self.briefing_lines().map(|line| format!("\n{line}")).peekable();
+        let fits =
+            |line: &String| line.starts_with("\nBridge") && length(line) + 2 * SHORT_CHARS_MIN <= chars_max;
+        let bridge = briefing.next_if(fits).unwrap_or_default();
+        let room = chars_max.saturating_sub(length(&bridge) + length(more));
+        let title_room = room.saturating_sub(length(&why) + 1).max(room / 3).max(SHORT_CHARS_MIN).min(room);
+        let title = cut(&format!("#{} {}{}", self.number, self.kind, self.title), title_room, "...");
+        let why = cut(&format!("\n{why}"), room.saturating_sub(length(&title)), "...");
+        let mut text = format!("{title}{more}{why}{bridge}");
+        for line in briefing {
+            if length(&text) + length(&line).min(SHORT_CHARS_MIN) <= chars_max {
+                text += &cut(&line, chars_max - length(&text), "...");
+            }
+        }
+        cut(&simple_signs(&text), chars_max, "")
     }
 
     /// What to do.
@@ -339,13 +390,6 @@ impl IncidentContent {
     }
 }
 
-fn is_escalated_by_user(incident: &Incident) -> bool {
-    let latest = incident.timeline.iter().rfind(|entry| matches!(entry.what, LogEntryKind::Escalated { .. }));
-    latest.filter(|entry| entry.agent.user().is_some()).is_some_and(|entry| {
-        matches!(entry.what, LogEntryKind::Escalated { reason: EscalateReason::Requested, .. })
-    })
-}
-
 fn mark(severity: Option<Severity>, urgency: Urgency) -> &'static str {
     match (severity, urgency) {
         (Some(Severity::Critical), _) | (None, Urgency::High) => "🔴",
@@ -362,7 +406,12 @@ fn place(alert: &Alert, senders: &[&str]) -> String {
         [Some(&digest.source), digest.component.as_ref(), digest.group.as_ref(), digest.class.as_ref()];
     let mut place: Vec<String> = Vec::new();
     for part in parts.into_iter().flatten().map(|part| one_line(part)) {
-        if !part.is_empty() && !senders.contains(&part.as_str()) && !place.contains(&part) {
+        // `unknown` stands in for a source that the event did not have.
+        if !part.is_empty()
+            && part != "unknown"
+            && !senders.contains(&part.as_str())
+            && !place.contains(&part)
+        {
             place.push(part);
         }
     }

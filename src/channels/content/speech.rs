@@ -60,7 +60,7 @@ impl Content {
         let Some(first) = self.incidents.first() else {
             let digits = |code: &String| code.chars().map(String::from).collect::<Vec<_>>().join(", ");
             let code = self.code.as_ref().map(digits);
-            let code = code.map(|code| format!(" Your code is: {code}. Again: {code}."));
+            let code = code.map(|code| format!(" Your code is: {code}. Once again: {code}."));
             return format!("This is a test call from P D.{}", code.unwrap_or_default());
         };
         let how = match first.severity {
@@ -70,9 +70,9 @@ impl Content {
         let service = spoken(&first.service, SERVICE_CHARS_MAX);
         let title = spoken(&first.title, TITLE_CHARS_MAX);
         let mut said =
-            capitalised(&format!("{how} incident {} of service {service}: {title}.", first.number));
+            capitalised(&format!("{how} incident {} on service {service}: {title}.", first.number));
         // What somebody asks or reports is the point of such a message.
-        let asked = first.why.as_deref().filter(|_| !first.kind.is_empty() || first.is_handed_on);
+        let asked = first.why.as_deref().filter(|_| first.is_follow_up || first.is_personal);
         let alert = first.events.iter().find_map(|event| event.alerts.first()).map(String::as_str);
         if let Some(more) = asked.or(alert) {
             let more = spoken(more, TITLE_CHARS_MAX);

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use pd_domain::incident::{Agent, LogEntry};
+use pd_domain::incident::{Agent, EscalateReason, LogEntry, LogEntryKind};
+use pd_domain::purpose::Purpose;
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::MessageKind;
 use serde_json::{Value, json};
@@ -117,7 +118,7 @@ fn an_alarm_of_a_database() {
     ");
     insta::assert_snapshot!(
         content.speech(),
-        @"Critical incident 7 of service Shop: Postgre S Q L on D B 1, 98 of 100 connections are used."
+        @"Critical incident 7 on service Shop: Postgre S Q L on D B 1, 98 of 100 connections are used."
     );
     assert_eq!(content.incidents[0].links[0].text, "Runbook");
 }
@@ -146,7 +147,8 @@ fn a_group_of_alertmanager() {
     ");
     insta::assert_snapshot!(
         content.speech(),
-        @"Critical incident 7 of service Shop: 2 firing, Kube Node Not Ready E U 1. E U 1 A has been unready for more than 15 minutes."
+        @"Critical incident 7 on service Shop: 2 firing, Kube Node Not Ready E U 1. E U 1 A has been \
+             unready for more than 15 minutes."
     );
 }
 
@@ -200,7 +202,7 @@ fn what_users_wrote_stays_text() {
     let content = Content::of(&message);
     assert_eq!(content.short(200).lines().next(), Some("#7 <b>\"disk\" - 5 > 3[2J full... (Shop, critical)"));
     assert!(content.plain(4000).contains("\nUpdate by Bob: one\ntwo\n"), "{}", content.plain(4000));
-    assert_eq!(content.speech(), "Critical incident 7 of service Shop: below B disk 5 above 3 2 J full.");
+    assert_eq!(content.speech(), "Critical incident 7 on service Shop: below B disk 5 above 3 2 J full.");
 }
 
 #[test]
@@ -211,7 +213,7 @@ fn a_test_message_says_so() {
     // Nobody answers that of a team channel.
     let content = Content::of(&Message { token: None, ..message });
     assert_eq!(content.headline, "Test message: pd can reach you here");
-    assert_eq!(content.plain(4000), "This is a test for Ann Ångström. There is nothing to do.");
+    assert_eq!(content.plain(4000), "This is a test for Ann Ångström. No action is needed.");
     assert_eq!(content.short(160), "Test message: pd can reach you here");
     assert_eq!(content.speech(), "This is a test call from P D.");
 }
@@ -221,17 +223,21 @@ fn a_new_address_gets_its_code_and_a_page_to_confirm_it() {
     let message = Message { token: Some("abc".to_owned()), ..fixture::test_message(Some("123456")) };
     let content = Content::of(&message);
     let url = "https://pd.example.com/a/abc";
-    assert_eq!(content.short(160), format!("Your code for pd is 123456. To confirm it, open {url}"));
-    let text = format!("To confirm that this reaches Ann Ångström, open {url} or run: pd user verify 123456");
+    assert_eq!(content.short(160), format!("Your pd code is 123456. To confirm, open {url}"));
+    let text =
+        format!("To verify this contact method for Ann Ångström, open {url} or run: pd user verify 123456");
     assert_eq!(content.plain(4000), text);
     assert!(content.speech().contains("1, 2, 3, 4, 5, 6"), "{}", content.speech());
 }
 
 #[test]
 fn the_documents_show_real_messages() {
-    let page = include_str!("../../../docs/channels.md");
+    let page = include_str!("../../../docs/guides/channels/index.md");
     let (database, group) = (Content::of(&database()), Content::of(&group()));
     for text in [database.short(160), database.speech(), group.plain(4000)] {
-        assert!(page.contains(&format!("```text\n{text}\n```")), "docs/channels.md does not have:\n{text}");
+        assert!(
+            page.contains(&format!("```text\n{text}\n```")),
+            "docs/guides/channels/index.md does not have:\n{text}"
+        );
     }
 }

@@ -111,7 +111,7 @@ impl Connection {
         each: Duration,
         clock: &dyn Clock,
     ) -> Result<Self, Failure> {
-        let mut failure = "its host name has no address".to_owned();
+        let mut failure = "the hostname did not resolve to an address".to_owned();
         for address in tokio::net::lookup_host((host, port)).await? {
             match within(clock, each, TcpStream::connect(address)).await {
                 Some(Ok(stream)) => {
@@ -177,7 +177,7 @@ impl Connection {
             }
             let Some((code, last, text)) = line(&bytes).filter(|_| lines.len() < LINES_MAX) else {
                 return Err(Failure::InvalidReply(format!(
-                    "it sent an invalid reply: {}",
+                    "the relay sent an invalid response: {}",
                     decode_text(&bytes)
                 )));
             };

@@ -24,11 +24,11 @@ const TEST_BYTES_MAX: usize = 4096;
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    #[error("the contact method's address is not an e-mail address: {0}")]
+    #[error("the contact method has an invalid email address: {0}")]
     Address(String),
-    #[error("the mail cannot be written: {0}")]
+    #[error("cannot build the email: {0}")]
     Form(#[from] lettre::error::Error),
-    #[error("the mail's HTML cannot be written: {0}")]
+    #[error("cannot render the HTML part of the email: {0}")]
     Html(#[from] askama::Error),
 }
 
@@ -40,7 +40,7 @@ pub(super) fn encode_message(
     let reply_to = replies.and_then(|it| it.with_token(message.token.as_ref()?));
     // Older releases stored addresses that need normalising.
     let address = address::email(&message.to.address).map_err(|refused| Error::Address(refused.why))?;
-    let address = address.parse().map_err(|_| Error::Address("it cannot be written".to_owned()))?;
+    let address = address.parse().map_err(|_| Error::Address("not valid in an email header".to_owned()))?;
     let to = Mailbox::new(header::name(one_line(&message.to.name)), header::ascii_domain(address));
     let Some(first) = message.about().first().filter(|_| !message.to.wants_short) else {
         // Mail programs drop a second mail with the same id, and every new installation counts its messages from 1.
@@ -195,7 +195,7 @@ mod tests {
         To acknowledge: https://pd.example.com/a/tokenofone
         Or run: pd ack 7
 
-        For others, who can only read: https://pd.example.com/i/7?key=3Dabc&x=3D1
+        Read-only link to share: https://pd.example.com/i/7?key=3Dabc&x=3D1
 
 
         --=_pd-0-12-0
@@ -285,6 +285,6 @@ mod tests {
         let mut message = fixture::message();
         message.to.address = "not an address".to_owned();
         let refused = encode_message(&message, &sender(), None).err().unwrap().to_string();
-        assert_eq!(refused, "the contact method's address is not an e-mail address: it has no @");
+        assert_eq!(refused, "the contact method has an invalid email address: the @ sign is missing");
     }
 }

@@ -4,6 +4,7 @@
 use std::fmt::Write as _;
 
 use askama::Template;
+use pd_base::details::capitalised;
 use pd_base::details::{Link, Part};
 use pd_pipeline::notify::transport::Message;
 
@@ -40,6 +41,8 @@ struct Section {
     incident: IncidentContent,
     /// What is known at a glance.
     facts: Vec<(&'static str, String)>,
+    /// What a person wrote, which comes first.
+    body: Vec<String>,
     /// The colour of the severity.
     colour: &'static str,
     button: String,
@@ -82,7 +85,7 @@ impl MailContent {
     }
 
     pub(super) fn with_reply_hint(self, can_reply: bool) -> Self {
-        let hint = "You can reply to this mail with ack, resolve, escalate, snooze 2h, or a note.";
+        let hint = "You can reply to this email with ack, resolve, escalate, snooze 2h, or a note.";
         Self { reply_hint: if can_reply { hint } else { "" }, ..self }
     }
 
@@ -103,6 +106,12 @@ impl Section {
     fn new(incident: IncidentContent) -> Self {
         Self {
             facts: facts(&incident),
+            body: incident
+                .why
+                .iter()
+                .filter(|_| incident.is_personal)
+                .flat_map(|why| capitalised(why).lines().map(str::to_owned).collect::<Vec<_>>())
+                .collect(),
             colour: colour(&incident),
             button: button(&incident),
             images: shown(&incident.images),
@@ -119,6 +128,9 @@ impl Section {
     fn write(&self, text: &mut String) -> std::fmt::Result {
         let incident = &self.incident;
         writeln!(text, "#{} {}{}\n", incident.number, incident.kind, incident.title)?;
+        if !self.body.is_empty() {
+            writeln!(text, "{}\n", self.body.join("\n"))?;
+        }
         for (name, value) in &self.facts {
             writeln!(text, "{:<10}{}", format!("{name}:"), value.replace('\n', "\n          "))?;
         }
@@ -146,7 +158,7 @@ impl Section {
             }
         }
         if incident.can_answer {
-            writeln!(text, "\nFor others, who can only read: {}", incident.share_url)?;
+            writeln!(text, "\nRead-only link to share: {}", incident.share_url)?;
         }
         Ok(())
     }
@@ -167,15 +179,15 @@ fn shown(images: &[Link]) -> Vec<Link> {
 
 /// What is known at a glance, the most important first.
 fn facts(incident: &IncidentContent) -> Vec<(&'static str, String)> {
-    let why = incident.why.clone().unwrap_or_default();
+    let why = incident.why.clone().filter(|_| !incident.is_personal).unwrap_or_default();
     let severity = if incident.severity.is_empty() {
-        format!("{} urgency", incident.urgency)
+        ("Urgency", incident.urgency.to_string())
     } else {
-        format!("{}, {} urgency", incident.severity, incident.urgency)
+        ("Severity", format!("{}, {} urgency", incident.severity, incident.urgency))
     };
     let facts = [
         ("Why", why),
-        ("Severity", severity),
+        severity,
         ("Service", incident.service.clone()),
         ("Where", incident.place.clone()),
         ("Since", incident.since.clone()),
@@ -183,14 +195,14 @@ fn facts(incident: &IncidentContent) -> Vec<(&'static str, String)> {
         ("Assigned", incident.assignees.join(", ")),
         ("Policy", incident.policy.clone()),
     ];
-    facts.into_iter().filter(|(_, value)| !value.is_empty()).collect()
+    incident.briefing.iter().cloned().chain(facts).filter(|(_, value)| !value.is_empty()).collect()
 }
 
 /// The button's text. It opens a page and does nothing yet, which nobody must mistake for an acknowledgement.
 fn button(incident: &IncidentContent) -> String {
     match &incident.next_step {
         Some(step) if incident.can_answer => format!("Open to {}", step.label.to_lowercase()),
-        _ => "Open the incident".to_owned(),
+        _ => "View incident".to_owned(),
     }
 }
 
@@ -237,7 +249,7 @@ mod tests {
         To acknowledge: https://pd.example.com/a/tokenofone
         Or run: pd ack 7
 
-        For others, who can only read: https://pd.example.com/i/7?key=abc&x=1
+        Read-only link to share: https://pd.example.com/i/7?key=abc&x=1
 
         #8 disk 8 full
 
@@ -252,7 +264,7 @@ mod tests {
         To acknowledge: https://pd.example.com/a/tokenofone
         Or run: pd ack 8
 
-        For others, who can only read: https://pd.example.com/i/8?key=abc&x=1
+        Read-only link to share: https://pd.example.com/i/8?key=abc&x=1
         "##);
         let html = MailContent::of(&message).render().unwrap();
         for n in 7..9 {

@@ -76,9 +76,9 @@ pub struct EmailConfig {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("no relay is configured: [deliver.email] needs at least one in `relays`")]
+    #[error("no SMTP relay is configured: add at least one to `relays` in [deliver.email]")]
     NoRelay,
-    #[error("the certificates in `ca_file` cannot be read: expected PEM")]
+    #[error("cannot read the certificates in `ca_file`: expected PEM")]
     Authorities,
 }
 

@@ -37,17 +37,15 @@ impl Remedy {
     /// Continues a sentence after a semicolon.
     pub(super) fn advice(self) -> &'static str {
         match self {
-            Self::Name => "set `helo` in [deliver.email] to this machine's full name in DNS",
+            Self::Name => "set `helo` in [deliver.email] to this host's fully qualified domain name",
             Self::Login => "check `username` and `password_file` in [deliver.email]",
             Self::Relaying => {
-                "log in there (`username`, `password_file`), or have the relay accept mail from this machine"
+                "set `username` and `password_file` to authenticate, or allow this host to send through the relay"
             }
-            Self::Sender => "set `from` in [deliver.email] to an address that this relay lets us send from",
-            Self::Address => "have the relay accept this machine's IP address, or use another relay",
-            Self::Tls => {
-                "use `smtp+starttls://` or `smtps://` in `relays`, with a certificate that is trusted"
-            }
-            Self::Settings => "check the relay's settings, and `relays` in [deliver.email]",
+            Self::Sender => "set `from` in [deliver.email] to a sender address that the relay allows",
+            Self::Address => "allow this host's IP address on the relay, or use a different relay",
+            Self::Tls => "use `smtp+starttls://` or `smtps://` in `relays`, with a trusted certificate",
+            Self::Settings => "check the relay's configuration and `relays` in [deliver.email]",
         }
     }
 }

@@ -33,7 +33,12 @@ impl FromStr for ReplyAddress {
         let address = address::email(text)?.to_lowercase();
         let parts =
             address.rsplit_once('@').filter(|(name, _)| name.len() <= NAME_BYTES_MAX && address.is_ascii());
-        let (name, domain) = parts.ok_or_else(|| format!("expected ASCII and at most {NAME_BYTES_MAX} characters before the @: \"reply@pd.example.com\""))?;
+        let (name, domain) = parts.ok_or_else(|| {
+            format!(
+                "expected an ASCII address with at most {NAME_BYTES_MAX} characters before the @, such as \
+             \"reply@pd.example.com\""
+            )
+        })?;
         Ok(Self { name: name.to_owned(), domain: domain.to_owned() })
     }
 }

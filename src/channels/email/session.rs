@@ -53,12 +53,12 @@ impl Phase {
             Self::Connect => "connecting",
             Self::Hello => "sending EHLO",
             Self::StartTls => "starting TLS",
-            Self::Auth => "logging in",
-            Self::Mail => "naming the sender",
-            Self::Rcpt => "naming the recipient",
-            Self::Data => "announcing the mail",
-            Self::Body => "sending the mail",
-            Self::End => "waiting for the answer to the mail",
+            Self::Auth => "authenticating",
+            Self::Mail => "sending MAIL FROM",
+            Self::Rcpt => "sending RCPT TO",
+            Self::Data => "sending DATA",
+            Self::Body => "sending the message",
+            Self::End => "waiting for the message to be accepted",
         }
     }
 }
@@ -196,7 +196,7 @@ impl Session {
         progress.reach(Phase::Data);
         let ready = step(clock, limit, connection.command("DATA")).await?;
         if ready.code != 354 {
-            return Err(Failure::InvalidReply(format!("the relay answered {} to DATA", ready.code)));
+            return Err(Failure::InvalidReply(format!("unexpected response {} to DATA", ready.code)));
         }
         progress.reach(Phase::Body);
         for chunk in dot_stuffed(&letter.bytes).chunks(CHUNK_BYTES) {
@@ -205,7 +205,7 @@ impl Session {
         progress.reach(Phase::End);
         let taken = connection.command(".").await?;
         if taken.code >= 300 {
-            return Err(Failure::InvalidReply(format!("the relay answered {} to the mail", taken.code)));
+            return Err(Failure::InvalidReply(format!("unexpected response {} to the message", taken.code)));
         }
         Ok((taken, connection))
     }
@@ -242,7 +242,7 @@ impl Session {
         if let Some(login) = &self.relay.login {
             progress.reach(Phase::Auth);
             if !connection.encrypted && !is_loopback(&url.host) {
-                let reason = "the relay does not offer STARTTLS, and a password is not sent unprotected";
+                let reason = "the relay does not offer STARTTLS; refusing to send the password unencrypted";
                 return Err(Failure::Unsupported(reason.to_owned()));
             }
             step(clock, limit, log_in(&mut connection, login)).await?;
@@ -273,9 +273,9 @@ impl Session {
     fn describe_failure(&self, phase: Phase, failure: &Failure, address: &str) -> RelayRefusal {
         let (said, cause) = match failure {
             Failure::Refused(reply) => {
-                (format!("it answered {}", reply.code_and_text()), refusal::classify(phase, reply))
+                (format!("the relay returned {}", reply.code_and_text()), refusal::classify(phase, reply))
             }
-            Failure::Timeout => ("it took too long".to_owned(), RefusalCause::Timeout),
+            Failure::Timeout => ("timed out".to_owned(), RefusalCause::Timeout),
             Failure::Network(reason) => (reason.clone(), RefusalCause::Unreachable),
             Failure::Tls(reason) => (reason.clone(), RefusalCause::Configuration(Remedy::Tls)),
             Failure::InvalidReply(reason) => (reason.clone(), RefusalCause::Configuration(Remedy::Settings)),
@@ -303,7 +303,7 @@ fn parameters(letter: &EncodedMail, offers: &Extensions) -> Result<String, Failu
     if let Some(bound) = offers.size {
         let bytes = letter.bytes.len();
         if let Some(bound) = bound.filter(|bound| bytes > *bound) {
-            let reason = format!("the mail has {bytes} bytes, and the relay takes {bound} at most");
+            let reason = format!("the message is {bytes} bytes, which exceeds the relay's limit of {bound}");
             return Err(Failure::Unsupported(reason));
         }
         parameters = format!(" SIZE={bytes}");
@@ -314,7 +314,7 @@ fn parameters(letter: &EncodedMail, offers: &Extensions) -> Result<String, Failu
     let mut addresses = letter.envelope.to().iter().chain(letter.envelope.from());
     if !addresses.all(|address| AsRef::<str>::as_ref(address).is_ascii()) {
         if !offers.utf8 {
-            let reason = "the relay does not take addresses with letters outside ASCII";
+            let reason = "the relay does not support non-ASCII addresses";
             return Err(Failure::Unsupported(reason.to_owned()));
         }
         parameters += " SMTPUTF8";
@@ -350,15 +350,18 @@ async fn log_in(connection: &mut Connection, login: &Login) -> Result<(), Failur
         connection.command(&STANDARD.encode(password)).await?
     } else {
         let reason = match connection.extensions.auth.as_slice() {
-            [] => "the relay offers no login here".to_owned(),
-            others => format!("the relay offers no login by PLAIN or LOGIN, only by {}", others.join(", ")),
+            [] => "the relay does not offer authentication on this connection".to_owned(),
+            others => format!(
+                "the relay does not support PLAIN or LOGIN authentication, only {}",
+                others.join(", ")
+            ),
         };
         return Err(Failure::Unsupported(reason));
     };
     if answer.code < 300 {
         Ok(())
     } else {
-        Err(Failure::InvalidReply(format!("the relay answered {} to the login", answer.code)))
+        Err(Failure::InvalidReply(format!("unexpected response {} to AUTH", answer.code)))
     }
 }
 

@@ -38,10 +38,10 @@ impl Settings {
         section.finish();
         if section.is_present() && !(section.has("relays") && section.has("from")) {
             let hint = "expected `relays = [\"smtp://HOST:PORT\"]` and `from = \"pd@example.com\"`";
-            section.report_key("relays", "[deliver.email] is not complete", hint);
+            section.report_key("relays", "[deliver.email] is incomplete", hint);
         }
         if relays.as_ref().is_some_and(Vec::is_empty) {
-            let hint = "expected at least one, such as \"smtp://HOST:PORT\"";
+            let hint = "expected at least one relay, such as \"smtp://HOST:PORT\"";
             section.report_key("relays", "`relays` is empty", hint);
         }
         section.require_both("username", "password_file");

@@ -24,7 +24,7 @@ impl Tls {
     /// Unless `checked`, every certificate is accepted: an attacker who could present a false one could as well
     /// suppress the offer of TLS. `roots` are trusted in addition to the system's authorities.
     pub(super) fn new(host: &str, checked: bool, roots: &[CertificateDer<'static>]) -> Result<Self, String> {
-        let failed = |error: &dyn ToString| format!("TLS cannot be set up: {}", error.to_string());
+        let failed = |error: &dyn ToString| format!("cannot set up TLS: {}", error.to_string());
         let provider = Arc::new(aws_lc_rs::default_provider());
         let verifier: Arc<dyn ServerCertVerifier> = if checked {
             let verifier = Verifier::new_with_extra_roots(roots.iter().cloned(), Arc::clone(&provider));

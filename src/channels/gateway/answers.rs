@@ -66,16 +66,17 @@ impl Settings {
     pub(super) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         let secret_file = section.text("secret_file", path);
         if !section.has("secret_file") {
-            let hint = "expected a file with a long random text, which the gateway has to send";
-            section.report_key("secret_file", "answers need `secret_file`", hint);
+            let hint =
+                "expected a file containing a long random secret that the gateway sends with each request";
+            section.report_key("secret_file", "`secret_file` is required to receive replies", hint);
         }
         let header = section.text("secret_header", |name| {
-            HeaderName::from_bytes(name.as_bytes()).map_err(|_| "expected the name of a header".to_owned())
+            HeaderName::from_bytes(name.as_bytes()).map_err(|_| "expected a header name".to_owned())
         });
         let query = section.text("secret_query", non_empty);
         if section.has("secret_header") && section.has("secret_query") {
-            let hint = "expected one of them: where the gateway sends the secret";
-            section.report_key("secret_query", "`secret_query` does not go with `secret_header`", hint);
+            let hint = "set only one, depending on where the gateway sends the secret";
+            section.report_key("secret_query", "`secret_query` cannot be used with `secret_header`", hint);
         }
         let mut template =
             |key| section.text(key, |text| Template::new(text.trim(), Place::Text, &REQUEST_NAMES));
@@ -87,18 +88,23 @@ impl Settings {
         for (key, needs) in [("text", "id"), ("undelivered", "receipt")] {
             if section.has(key) && !section.has(needs) {
                 let hint = match needs {
-                    "id" => "expected where the request has its id, so that a repetition does nothing",
-                    _ => "expected where the request has what `receipt` of the gateway found in its answer",
+                    "id" => {
+                        "expected a template that extracts the request's ID, which is used to ignore duplicates"
+                    }
+                    _ => {
+                        "expected a template that extracts the same value that the gateway's `receipt` \
+                         extracted from the send response"
+                    }
                 };
-                section.report_key(key, format!("`{key}` needs `{needs}`"), hint);
+                section.report_key(key, format!("`{key}` requires `{needs}`"), hint);
             }
         }
         for key in ["written_at", "reply_to"] {
             if section.has(key) && !section.has("from") {
                 section.report_key(
                     key,
-                    format!("`{key}` needs `from`"),
-                    "expected where the request has its sender",
+                    format!("`{key}` requires `from`"),
+                    "expected a template that extracts the sender from the request",
                 );
             }
         }
@@ -158,7 +164,7 @@ impl Callbacks for Answers {
         let query = query(callback.url);
         let Some((name, source)) = self.source(&query) else {
             return Err(CallbackError::Invalid(
-                "`?name=` must be that of a gateway with [deliver.gateway.NAME.answers]".to_owned(),
+                "`?name=` must name a gateway that has a [deliver.gateway.NAME.answers] section".to_owned(),
             ));
         };
         let given = match &source.settings.proof {
@@ -233,7 +239,7 @@ impl Source {
         }
         let token = self.token(request)?.ok_or_else(|| missing("sender"))?;
         // A key that means nothing must not become a note.
-        Words::parse(&own_words(&text)).ok_or_else(|| missing("answer that is known"))?;
+        Words::parse(&own_words(&text)).ok_or_else(|| missing("recognized reply"))?;
         Ok(Some(Received::Command { id, token, text }))
     }
 
@@ -279,7 +285,9 @@ fn time(text: &str) -> Result<Timestamp, CallbackError> {
         .map(|number| Timestamp::from_millis(if number < UNIX_SECONDS_MAX { number * 1000 } else { number }));
     let time = unix.or_else(|| Timestamp::parse(text)).or_else(|| Timestamp::parse_rfc2822(text));
     time.ok_or_else(|| {
-        CallbackError::Invalid("`written_at` gives no time: expected ISO 8601 or Unix time".to_owned())
+        CallbackError::Invalid(
+            "`written_at` is not a valid timestamp: expected ISO 8601 or Unix time".to_owned(),
+        )
     })
 }
 
@@ -444,7 +452,7 @@ mod tests {
                 Received::Command { id: "elks:5".to_owned(), token: "t1".to_owned(), text: text.to_owned() };
             assert_eq!(read(&keys, url, &json!({"key": text, "id": 5}).to_string()), Ok(vec![command]));
         }
-        assert_eq!(read(&keys, url, r#"{"key": "5", "id": 5}"#), Err(missing("answer that is known")));
+        assert_eq!(read(&keys, url, r#"{"key": "5", "id": 5}"#), Err(missing("recognized reply")));
         let own = answers(&format!("{text}from = \"{{{{ json.user }}}}\""), Channel::Gateway);
         let received = read(&own, url, r#"{"key": "ok", "id": 5, "user": "ann"}"#).unwrap();
         assert!(matches!(&received[0], Received::Text { from, .. } if from == "elks:ann"), "{received:?}");

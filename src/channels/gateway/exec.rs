@@ -49,7 +49,7 @@ impl Program {
     /// `document` is the message as JSON.
     pub(super) async fn send(&self, fields: &Value, document: &serde_json::Value) -> Outcome {
         let Some(Ok(_place)) = within(&*self.clock, WAIT_MAX, self.places.acquire()).await else {
-            return unavailable("too many of this gateway's programs are running", None);
+            return unavailable("too many processes are already running for this gateway", None);
         };
         let composed = self.command(fields).and_then(|command| {
             let stdin = self.settings.stdin.as_ref().map(|stdin| stdin.render(fields)).transpose()?;
@@ -58,23 +58,20 @@ impl Program {
         let (mut command, stdin) = match composed {
             Ok(composed) => composed,
             Err(reason) => {
-                return unavailable(
-                    &reason,
-                    Some("correct `exec` of this gateway in the server's configuration"),
-                );
+                return unavailable(&reason, Some("fix this gateway's `exec` in the server configuration"));
             }
         };
         let child = match command.spawn() {
             Ok(child) => Running(child),
             Err(error) => {
-                let todo = "correct the path in `exec` of this gateway, or the program's permissions";
-                return unavailable(&format!("the program cannot be started: {error}"), Some(todo));
+                let todo = "check the path in this gateway's `exec` and the program's permissions";
+                return unavailable(&format!("cannot start the program: {error}"), Some(todo));
             }
         };
         match within(&*self.clock, self.timeout, self.finish(child, stdin.as_bytes())).await {
             Some(attempt) => attempt,
             None => Outcome::Unknown {
-                reason: format!("the program was ended after {} s without a result", self.timeout.as_secs()),
+                reason: format!("the program timed out after {} s and was killed", self.timeout.as_secs()),
             },
         }
     }
@@ -85,7 +82,7 @@ impl Program {
             let argument = template.render(fields)?.replace('\0', "");
             // What a user wrote must not become an option.
             if template.begins_with_value() && argument.starts_with('-') {
-                return Err("an argument would begin with a hyphen".to_owned());
+                return Err("a rendered argument starts with a hyphen".to_owned());
             }
             command.arg(argument);
         }
@@ -126,7 +123,9 @@ impl Program {
         };
         match status {
             Ok(status) => meaning(status.code(), &said, &complained),
-            Err(error) => Outcome::Unknown { reason: format!("the program's result is unknown: {error}") },
+            Err(error) => {
+                Outcome::Unknown { reason: format!("cannot get the program's exit status: {error}") }
+            }
         }
     }
 }
@@ -139,7 +138,7 @@ impl Drop for Running {
         // Without an id, it has ended, and the id may be that of another group by now.
         let id = self.0.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
         if let Some(Err(error)) = id.map(|id| kill_process_group(id, Signal::KILL)) {
-            tracing::warn!(%error, "the program of a gateway cannot be ended");
+            tracing::warn!(%error, "cannot kill a gateway process");
         }
     }
 }
@@ -168,7 +167,7 @@ fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Outcome {
     let said = first_line(stdout);
     let complaint = Some(first_line(stderr)).filter(|line| !line.is_empty()).unwrap_or_else(|| said.clone());
     let Some(code) = code else {
-        return Outcome::Unknown { reason: format!("a signal ended the program: {complaint}") };
+        return Outcome::Unknown { reason: format!("the program was killed by a signal: {complaint}") };
     };
     let reason = format!("exit code {code}: {complaint}");
     match code {
@@ -177,7 +176,7 @@ fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Outcome {
         65 | 67 | 68 => Outcome::Permanent { reason },
         // EX_TEMPFAIL
         75 => unavailable(&reason, None),
-        _ => unavailable(&reason, Some("run the program of this gateway by hand to see why it fails")),
+        _ => unavailable(&reason, Some("run this gateway's program manually to see why it fails")),
     }
 }
 
@@ -194,7 +193,7 @@ mod tests {
             (Some(67), Outcome::Permanent { reason: reason(67) }),
             (Some(68), Outcome::Permanent { reason: reason(68) }),
             (Some(75), Outcome::Retry { reason: reason(75), after: None, todo: None }),
-            (None, Outcome::Unknown { reason: "a signal ended the program: bad".to_owned() }),
+            (None, Outcome::Unknown { reason: "the program was killed by a signal: bad".to_owned() }),
         ] {
             assert_eq!(meaning(code, b"\n id 7 \nmore", b"bad\nworse"), expected, "{code:?}");
         }

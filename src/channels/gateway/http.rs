@@ -25,8 +25,8 @@ const TRIES: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(200);
 const RECEIPT_CHARS_MAX: usize = 200;
 
-const CHECK_CREDENTIALS: &str = "correct this gateway's credentials in the server's configuration";
-const CHECK_SETTINGS: &str = "compare this reply with the gateway's settings in the server's configuration";
+const CHECK_CREDENTIALS: &str = "check this gateway's credentials in the server configuration";
+const CHECK_SETTINGS: &str = "check this gateway's settings in the server configuration";
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Settings {
@@ -90,10 +90,10 @@ impl Format {
 
     /// Fails if the result does not have this format.
     pub(super) fn filled(self, template: &Template, fields: &Value) -> Result<String, String> {
-        let body = template.render(fields).map_err(|reason| format!("a request: {reason}"))?;
+        let body = template.render(fields).map_err(|reason| format!("template error: {reason}"))?;
         if self == Self::Json {
             let parsed = serde_json::from_str::<serde::de::IgnoredAny>(&body);
-            parsed.map_err(|error| format!("JSON: {error}"))?;
+            parsed.map_err(|error| format!("malformed JSON: {error}"))?;
         }
         Ok(body)
     }
@@ -138,9 +138,11 @@ impl Reply {
                 unavailable(reason, None)
             }
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => unavailable(reason, Some(CHECK_CREDENTIALS)),
-            StatusCode::PAYMENT_REQUIRED => unavailable(reason, Some("top up the account at this gateway")),
+            StatusCode::PAYMENT_REQUIRED => {
+                unavailable(reason, Some("add credit to your account with this gateway"))
+            }
             status if status.is_redirection() => {
-                unavailable(reason, Some("replace this gateway's `url` by the address that it redirects to"))
+                unavailable(reason, Some("set this gateway's `url` to the redirect target"))
             }
             status if status.is_client_error() => unavailable(reason, Some(CHECK_SETTINGS)),
             status if status.is_success() && is_json => unavailable(reason, Some(CHECK_SETTINGS)),
@@ -171,7 +173,7 @@ impl Http {
         // The error must not show the URL, which may contain a secret.
         let url =
             Url::parse(&url).ok().filter(|url| url.has_host() && matches!(url.scheme(), "http" | "https"));
-        let url = url.ok_or("its `url` is not a URL once its secrets are filled in")?;
+        let url = url.ok_or("`url` is not a valid URL after substituting secrets")?;
         let read = |(name, file): &(String, PathBuf)| Ok::<_, String>((name.clone(), read_secret(file)?));
         let timeout = if settings.repeatable { timeout / TRIES } else { timeout };
         Ok(Self {
@@ -196,7 +198,7 @@ impl Http {
             let request = match self.request(fields) {
                 Ok(request) => request,
                 Err(reason) => {
-                    let reason = format!("the request cannot be composed: {reason}");
+                    let reason = format!("cannot build the request: {reason}");
                     return Outcome::Retry { reason, after: None, todo: Some(CHECK_SETTINGS) };
                 }
             };
@@ -208,14 +210,14 @@ impl Http {
                 failed => unknown = unknown.or(Some(failed)),
             }
         }
-        unknown.unwrap_or_else(|| Outcome::Unknown { reason: "no answer".to_owned() })
+        unknown.unwrap_or_else(|| Outcome::Unknown { reason: "no response".to_owned() })
     }
 
     fn request(&self, fields: &Value) -> Result<RequestBuilder, String> {
         let Settings { method, url, headers, format, body, .. } = &self.settings;
         let url = Url::parse(&url.render(fields)?).map_err(|error| error.to_string())?;
         if url.origin() != self.origin {
-            return Err("a value would change the server in `url`".to_owned());
+            return Err("a template value would change the origin of `url`".to_owned());
         }
         let mut map = HeaderMap::new();
         if body.is_some() {

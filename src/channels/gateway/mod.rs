@@ -69,17 +69,17 @@ fn is_name(text: &str) -> bool {
 /// The name of a gateway and an address there. Whether the gateway is configured shows when a message is sent.
 fn check_address(text: &str) -> Result<String, AddressError> {
     let error = |why| {
-        let cure = "give the gateway's name and the address there, such as matrix:!room:example.org";
-        AddressError::new(text, "an address at a gateway", why, cure)
+        let cure = "use the gateway name followed by the recipient, such as matrix:!room:example.org";
+        AddressError::new(text, "a gateway address", why, cure)
     };
     let text = text.trim();
-    let (name, address) = text.split_once(':').ok_or_else(|| error("it has no `:`"))?;
+    let (name, address) = text.split_once(':').ok_or_else(|| error("the `:` separator is missing"))?;
     if !is_name(name) {
-        return Err(error("a name has 1 to 32 small letters, digits, `-` or `_`"));
+        return Err(error("the gateway name must be 1 to 32 lowercase letters, digits, `-` or `_`"));
     }
     let address = address.trim();
     if !(1..=ADDRESS_CHARS_MAX).contains(&address.chars().count()) || address.chars().any(char::is_control) {
-        return Err(error("after the `:` stand 1 to 500 characters"));
+        return Err(error("the part after `:` must be 1 to 500 characters long"));
     }
     Ok(format!("{name}:{address}"))
 }
@@ -241,8 +241,9 @@ impl Transport for MissingGateway {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let name = message.to.address.split(':').next().unwrap_or_default();
-            let todo = "add [deliver.gateway.NAME] to the server's configuration, or correct the contact method's address";
-            let reason = format!("there is no gateway `{name}`");
+            let todo =
+                "add [deliver.gateway.NAME] to the server configuration, or fix the contact method's address";
+            let reason = format!("gateway `{name}` is not configured");
             Outcome::Retry { reason, after: None, todo: Some(todo) }
         })
     }

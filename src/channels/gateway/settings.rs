@@ -84,8 +84,8 @@ impl Settings {
     /// `None`: it has errors, which are reported.
     fn read(name: String, section: &mut Section<'_, '_>) -> Option<Self> {
         if !is_name(&name) || name == "twilio" {
-            let hint = "expected 1 to 32 small letters, digits, `-` or `_`, and not \"twilio\"";
-            section.report_key("", format!("`{name}` cannot be a gateway's name"), hint);
+            let hint = "expected 1 to 32 lowercase letters, digits, `-` or `_`, and not \"twilio\"";
+            section.report_key("", format!("invalid gateway name `{name}`"), hint);
         }
         let channels = section.texts("channels", telephone);
         let is_shared = section.boolean("shared").unwrap_or(ROOMS.contains(&name.as_str()));
@@ -101,7 +101,11 @@ impl Settings {
                     continue;
                 }
                 section.ignore(key);
-                section.report_key(key, format!("`{key}` does not go with `exec`"), "expected one of them");
+                section.report_key(
+                    key,
+                    format!("`{key}` cannot be used with `exec`"),
+                    "set only one of them",
+                );
             }
             program(section, &names).map(Target::Program)
         } else {
@@ -125,7 +129,7 @@ impl Settings {
 
 fn telephone(text: &str) -> Result<Channel, String> {
     [Channel::Sms, Channel::Phone].into_iter().find(|channel| channel.name() == text).ok_or_else(|| {
-        "expected \"sms\" or \"phone\"; without `channels`, contact methods name it".to_owned()
+        "expected \"sms\" or \"phone\"; omit `channels` for a gateway that contact methods refer to by name".to_owned()
     })
 }
 
@@ -141,8 +145,8 @@ fn program(section: &mut Section<'_, '_>, names: &[&str]) -> Option<exec::Settin
     let program = program.map(PathBuf::from).filter(|program| program.is_absolute());
     if program.is_none() {
         let hint =
-            "expected a list that begins with the path of a program, such as [\"/usr/local/bin/page\"]";
-        section.report_key("exec", "`exec` names no program", hint);
+            "expected a list that starts with the path to a program, such as [\"/usr/local/bin/page\"]";
+        section.report_key("exec", "`exec` does not specify a program", hint);
     }
     Some(exec::Settings { program: program?, arguments: words.collect(), stdin, processes })
 }
@@ -156,7 +160,7 @@ fn request(
         section.report_key(
             "url",
             "a gateway needs `url` or `exec`",
-            "expected the address of its API, or a program",
+            "expected the URL of its API or a program to run",
         );
     }
     let method = section.text("method", method).unwrap_or(Method::POST);
@@ -164,7 +168,7 @@ fn request(
     let format = section.text("format", Format::named).unwrap_or(Format::Json);
     let headers = section.entries("headers", |name, value| {
         let name = HeaderName::from_bytes(name.as_bytes());
-        let name = name.map_err(|_| "expected a header's name before `=`".to_owned())?;
+        let name = name.map_err(|_| "expected a header name before `=`".to_owned())?;
         Ok((name, Template::new(value, Place::Line, names)?))
     });
     let body = section.text("body", |text| Template::new(&format.source(text), format.place(), names));
@@ -198,7 +202,8 @@ fn check(section: &Section<'_, '_>, request: &http::Settings, secrets: &BTreeMap
             if let Some(secret) =
                 name.strip_prefix("secrets.").filter(|secret| !secrets.contains_key(*secret))
             {
-                let hint = format!("expected `{secret}` in `secret_files`, with the file that contains it");
+                let hint =
+                    format!("add `{secret}` to `secret_files`, with the path of the file that contains it");
                 section.report_key(key, format!("`{key}` uses an unknown secret `{secret}`"), hint);
             }
         }
@@ -208,14 +213,13 @@ fn check(section: &Section<'_, '_>, request: &http::Settings, secrets: &BTreeMap
     let is_http = |url: &Url| matches!(url.scheme(), "http" | "https") && url.has_host();
     // A secret may be the whole URL.
     if !request.url.begins_with_value() && !url.as_ref().is_ok_and(is_http) {
-        let reason = url.err().unwrap_or_else(|| "it is not http or https".to_owned());
-        let hint = "expected one such as \"https://api.example.com/messages\"";
-        section.report_key("url", format!("`url` is not a URL: {reason}"), hint);
+        let reason = url.err().unwrap_or_else(|| "the scheme must be http or https".to_owned());
+        let hint = "expected a URL such as \"https://api.example.com/messages\"";
+        section.report_key("url", format!("`url` is invalid: {reason}"), hint);
     }
     if let Some(Err(reason)) = request.body.as_ref().map(|body| request.format.filled(body, &sample)) {
-        let hint =
-            "texts stand between quotes, as in {\"text\": \"{{ title }}\"}; or choose another `format`";
-        section.report_key("body", format!("`body` does not become {reason}"), hint);
+        let hint = "put strings in quotes, as in {\"text\": \"{{ title }}\"}, or choose a different `format`";
+        section.report_key("body", format!("`body` is invalid: {reason}"), hint);
     }
 }
 

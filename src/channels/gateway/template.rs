@@ -149,7 +149,7 @@ fn check_names(used: &BTreeSet<String>, known: &[&str]) -> Result<(), String> {
         .map(first)
         .find(|name| !known.contains(&name.as_str()) && !FUNCTIONS.contains(&name.as_str()));
     match unknown {
-        Some(name) => Err(format!("`{name}` is unknown here: use one of {}", known.join(", "))),
+        Some(name) => Err(format!("unknown variable `{name}`: use one of {}", known.join(", "))),
         None => Ok(()),
     }
 }
@@ -214,6 +214,7 @@ fn xml_escape(text: &str) -> String {
             '\'' => escaped.push_str("&#39;"),
             // XML has no way to write these.
             c if c.is_control() && !matches!(c, '\t' | '\n' | '\r') => {}
+            '\u{fffe}' | '\u{ffff}' => escaped.push(char::REPLACEMENT_CHARACTER),
             c => escaped.push(c),
         }
     }
@@ -258,7 +259,7 @@ struct Bounded(Vec<u8>);
 impl io::Write for Bounded {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.0.len() + bytes.len() > BYTES_MAX {
-            return Err(io::Error::other(format!("it gives more than {} KiB", BYTES_MAX / 1024)));
+            return Err(io::Error::other(format!("the output exceeds {} KiB", BYTES_MAX / 1024)));
         }
         self.0.extend_from_slice(bytes);
         Ok(bytes.len())
@@ -304,6 +305,11 @@ mod tests {
     }
 
     #[test]
+    fn xml_has_no_forbidden_characters() {
+        assert_eq!(xml_escape("a\u{ffff}b\u{fffe}c\u{0}\u{10000}"), "a\u{fffd}b\u{fffd}c\u{10000}");
+    }
+
+    #[test]
     fn filters_work_in_each_place() {
         for (source, place, expected) in [
             ("{{ x | json }}", Place::Json, r#""a \"b\"\r\n<&c>=ü/?#""#),
@@ -334,10 +340,10 @@ mod tests {
     #[test]
     fn mistakes_are_found_at_once() {
         for (source, expected) in [
-            ("{{ titel }}", "`titel` is unknown here: use one of x, n"),
+            ("{{ titel }}", "unknown variable `titel`: use one of x, n"),
             ("a\n{{ x | upcase }}", "filter upcase is unknown"),
             ("{{ x", "unexpected end of input"),
-            ("{{ debug() }}", "`debug` is unknown here"),
+            ("{{ debug() }}", "unknown variable `debug`"),
         ] {
             let error = Template::new(source, Place::Text, &["x", "n"]);
             let error = error.and_then(|it| it.render(&fields()).map(|_| ())).unwrap_err();

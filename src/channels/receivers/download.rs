@@ -6,7 +6,7 @@ use pd_base::clock::{SharedClock, within};
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use reqwest::Response;
-use reqwest::header::LOCATION;
+use reqwest::header::{LOCATION, USER_AGENT};
 
 use super::{Receivers, Settings};
 use crate::Proxy;
@@ -25,44 +25,53 @@ pub struct Downloads {
 impl Downloads {
     /// # Errors
     /// Why it cannot be read, without the URL, which may contain a secret.
-    pub async fn read(&self, address: &str, bytes_max: usize) -> Result<Vec<u8>, String> {
+    pub async fn read(
+        &self,
+        address: &str,
+        user_agent: Option<&str>,
+        bytes_max: usize,
+    ) -> Result<Vec<u8>, String> {
         // Downloads are rare, so no client is kept for them.
         let settings = Settings { timeout: TIMEOUT, ..self.settings.clone() };
         let receivers = Receivers::new(Channel::Webhook, settings, &self.proxy, self.clock.clone());
         let receivers = receivers.map_err(|error| error.to_string())?;
         let read = async {
-            let (mut response, mut bytes) = (receivers.get(address).await?, Vec::new());
+            let (mut response, mut bytes) = (receivers.get(address, user_agent).await?, Vec::new());
             while let Some(chunk) =
                 response.chunk().await.map_err(|error| reason(receivers.failed(error, address)))?
             {
                 bytes.extend(chunk);
                 if bytes.len() > bytes_max {
-                    return Err(format!("it is longer than {} MiB", bytes_max >> 20));
+                    return Err(format!("the response is larger than {} MiB", bytes_max >> 20));
                 }
             }
             Ok(bytes)
         };
-        let timed_out = || Err(format!("it was not read within {} s", TIMEOUT.as_secs()));
+        let timed_out = || Err(format!("the download timed out after {} s", TIMEOUT.as_secs()));
         within(&*self.clock, TIMEOUT, read).await.unwrap_or_else(timed_out)
     }
 }
 
 impl Receivers {
     /// Follows redirects itself, so that each is guarded.
-    async fn get(&self, address: &str) -> Result<Response, String> {
+    async fn get(&self, address: &str, user_agent: Option<&str>) -> Result<Response, String> {
         let mut address = address.to_owned();
         for _ in 0..=REDIRECTS_MAX {
             let (url, client) = self.target(&address).await.map_err(reason)?;
-            let response = client.get(url.clone()).send().await;
+            let mut request = client.get(url.clone());
+            if let Some(user_agent) = user_agent {
+                request = request.header(USER_AGENT, user_agent);
+            }
+            let response = request.send().await;
             let response = response.map_err(|error| reason(self.failed(error, &address)))?;
             let next = response.headers().get(LOCATION).and_then(|it| url.join(it.to_str().ok()?).ok());
             match (response.status(), next) {
                 (status, Some(next)) if status.is_redirection() => address = next.into(),
                 (status, _) if status.is_success() => return Ok(response),
-                (status, _) => return Err(format!("its server answered {status}")),
+                (status, _) => return Err(format!("the server returned {status}")),
             }
         }
-        Err(format!("it redirects more than {REDIRECTS_MAX} times"))
+        Err(format!("more than {REDIRECTS_MAX} redirects"))
     }
 }
 

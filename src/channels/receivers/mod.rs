@@ -116,16 +116,17 @@ impl Receivers {
         body: Vec<u8>,
         complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Outcome {
-        self.post_explained(address, body, complete, |_| None).await
+        self.post_explained(address, body, complete, |_, _| None).await
     }
 
-    /// Like [`post`](Self::post); `explain` adds to a refusal what its status means with such receivers.
+    /// Like [`post`](Self::post); `explain` gets the status and the start of the response, and adds to a rejection
+    /// what they mean with such receivers.
     pub(super) async fn post_explained(
         &self,
         address: &str,
         body: Vec<u8>,
         complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
-        explain: impl FnOnce(StatusCode) -> Option<&'static str>,
+        explain: impl FnOnce(StatusCode, &[u8]) -> Option<&'static str>,
     ) -> Outcome {
         let (url, client) = match self.target(address).await {
             Ok(target) => target,
@@ -135,18 +136,19 @@ impl Receivers {
         let clock = self.clock.as_ref();
         match within(clock, self.timeout, request.send()).await {
             Some(Ok(response)) => {
-                let outcome = match (self.response_outcome(&response), explain(response.status())) {
+                let status = response.status();
+                let outcome = self.response_outcome(&response);
+                let body = within(clock, ANSWER_REST_MAX, drain(response)).await.unwrap_or_default();
+                match (outcome, explain(status, &body)) {
                     (Outcome::Permanent { reason }, Some(more)) => permanent(&format!("{reason}: {more}")),
                     (outcome, _) => outcome,
-                };
-                within(clock, ANSWER_REST_MAX, drain(response)).await;
-                outcome
+                }
             }
             Some(Err(error)) => {
                 self.router.forget(&url);
                 self.failed(error, address)
             }
-            None => self.unconfirmed(None, &format!("no answer within {} ms", self.timeout.as_millis())),
+            None => self.unconfirmed(None, &format!("no response within {} ms", self.timeout.as_millis())),
         }
     }
 
@@ -171,7 +173,7 @@ impl Receivers {
         if let Some(outcome) = refused_login(status) {
             return outcome;
         }
-        let said = format!("the receiver answered {status}");
+        let said = format!("the endpoint returned {status}");
         match status {
             status if status.is_success() => Outcome::Sent { receipt: status.to_string() },
             status if status.is_redirection() => permanent(&format!("{said}: redirects are not followed")),
@@ -217,14 +219,16 @@ fn retry_after(response: &Response) -> Option<Duration> {
     Some(Duration::from_secs(seconds).min(RETRY_AFTER_MAX))
 }
 
-/// Reads the rest of a short response: a connection with an unread one is closed.
-async fn drain(mut response: Response) {
-    let mut read = 0;
+/// Reads the rest of a short response, because a connection with an unread one is closed. Returns its first chunk.
+async fn drain(mut response: Response) -> Vec<u8> {
+    let first = response.chunk().await.ok().flatten().unwrap_or_default();
+    let mut read = first.len();
     while read <= ANSWER_BYTES_MAX
         && let Ok(Some(chunk)) = response.chunk().await
     {
         read += chunk.len();
     }
+    first.into()
 }
 
 fn refused(refused: ForbiddenAddress) -> String {

@@ -36,7 +36,8 @@ pub(super) enum NoRoute {
     #[error(transparent)]
     Forbidden(#[from] ForbiddenAddress),
     #[error(
-        "this server cannot resolve the receiver's name; the proxy gets such names only if they are public, and for https"
+        "cannot resolve the endpoint's hostname; unresolved names are passed to the proxy only for https \
+         URLs on public domains"
     )]
     Unresolved,
 }

@@ -73,7 +73,12 @@ fn blocks(message: &Message, content: &Content, has_buttons: bool, count: usize,
     }
     let is_open = message.about().iter().any(|about| about.incident.status == Status::Triggered);
     if let Some(token) = token.filter(|_| is_open && message.about().len() > 1) {
-        blocks.push(actions(&[button("acknowledge", "Acknowledge all", token)]));
+        let is_p1 =
+            |about: &&AboutIncident| about.priority == Some(1) && about.incident.status == Status::Triggered;
+        let numbers: Vec<_> =
+            message.about().iter().filter(is_p1).map(|about| about.incident.number.get()).collect();
+        let label = format!("Acknowledge all{}", pd_base::triage::including_p1(&numbers));
+        blocks.push(actions(&[button("acknowledge", &label, token)]));
     }
     blocks
 }
@@ -96,9 +101,8 @@ fn list(incidents: &[IncidentContent]) -> Option<Value> {
 
 fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, room: usize) -> Vec<Value> {
     let sign = match &about.incident.status {
-        Status::Triggered => shown.mark,
+        Status::Triggered | Status::Resolved { .. } => shown.mark,
         Status::Acknowledged => "👀",
-        Status::Resolved { .. } => "✅",
     };
     let title = format!("{sign} #{} {}{}", shown.number, shown.kind, shown.title);
     let severity = if shown.severity.is_empty() { String::new() } else { format!("{}, ", shown.severity) };
@@ -107,6 +111,7 @@ fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, r
     facts.extend(Some(cut_bytes(&shown.place, FACT_BYTES_MAX)).filter(|place| !place.is_empty()));
     facts.push(format!("Since {}", shown.since));
     facts.extend(shown.why.as_deref().map(|why| cut_bytes(why, room)));
+    facts.extend(shown.briefing_lines().map(|line| cut_bytes(&line, room)));
     let mut facts = section(&facts.join("\n"));
     if let Some(image) = shown.images.iter().find(|image| image.url.len() <= room && is_public(&image.url)) {
         // Slack refuses a message if it cannot fetch an image, unless the image stands beside a text.
@@ -186,7 +191,7 @@ fn links(shown: &IncidentContent, room: usize) -> String {
         }
     }
     let missing = shown.links.len() + shown.images.len() - links.len();
-    links.extend((missing > 0).then(|| format!("Links without room here: {missing}")));
+    links.extend((missing > 0).then(|| format!("Links not shown: {missing}")));
     links.join(" · ")
 }
 

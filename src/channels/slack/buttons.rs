@@ -70,7 +70,7 @@ impl Callbacks for Buttons {
         }
         let payload = payload(callback.body);
         let payload =
-            payload.ok_or_else(|| CallbackError::Invalid("there is no `payload` of JSON".to_owned()));
+            payload.ok_or_else(|| CallbackError::Invalid("`payload` is missing or is not JSON".to_owned()));
         Ok(pressed(&payload?))
     }
 
@@ -129,7 +129,8 @@ impl Reply {
 
     /// For choices that do not count.
     pub(super) fn refusal(payload: &Value) -> Option<Self> {
-        const SAID: &str = "Nothing was done. Buttons work only in the direct message that pd has sent.";
+        const SAID: &str =
+            "No action was taken. These buttons only work in the original direct message from pd.";
         Self::new(payload, SAID).filter(|_| !is_direct(payload) && !choices(payload).is_empty())
     }
 }
@@ -153,7 +154,7 @@ impl Replies {
     /// Drops the reply if too many wait.
     fn queue(&self, reply: Reply) {
         if self.sender.try_send(reply).is_err() {
-            tracing::warn!("too many replies wait for Slack; one was dropped");
+            tracing::warn!("Slack reply queue is full; dropping a reply");
         }
     }
 
@@ -162,8 +163,8 @@ impl Replies {
         let request = self.client.http().post(&reply.url).json(&body);
         match self.client.ask(request).await {
             Ok(answer) if answer.status.is_success() => {}
-            Ok(answer) => tracing::warn!(status = %answer.status, "Slack refused a reply"),
-            Err(attempt) => tracing::warn!(?attempt, "a reply did not reach Slack"),
+            Ok(answer) => tracing::warn!(status = %answer.status, "Slack rejected a reply"),
+            Err(attempt) => tracing::warn!(?attempt, "cannot send a reply to Slack"),
         }
     }
 }
@@ -229,7 +230,7 @@ mod tests {
         };
         let at = 1_531_420_618;
         // It is genuine, and no button.
-        let invalid = Err(CallbackError::Invalid("there is no `payload` of JSON".to_owned()));
+        let invalid = Err(CallbackError::Invalid("`payload` is missing or is not JSON".to_owned()));
         assert_eq!(read(at, "1531420618", signature, body), invalid);
         assert_eq!(read(at + 300, "1531420618", signature, body), invalid);
         for (now, sent, signature, body) in [
@@ -283,6 +284,6 @@ mod tests {
     fn a_reply_says_what_the_message_does_not() {
         let is_sent = |said| Reply::new(&json!({"response_url": "https://hooks.example/1"}), said).is_some();
         assert!(!is_sent("#1 disk full: resolved\n#2 load: resolved"));
-        assert!(is_sent("#1 disk full: resolved\nWaiting for you: #2."));
+        assert!(is_sent("#1 disk full: resolved\nStill unacknowledged: #2."));
     }
 }

@@ -43,7 +43,7 @@ impl Messenger {
     async fn post(&self, message: &Message) -> Result<String, Outcome> {
         let now = self.clock.monotonic();
         let wait = self.turns.take(&message.to.address, now).map_err(|after| Outcome::Retry {
-            reason: "Slack accepts one message a second for a person".to_owned(),
+            reason: "Slack allows only one message per second to each user".to_owned(),
             after: Some(after),
             todo: None,
         })?;
@@ -53,7 +53,7 @@ impl Messenger {
             json!({"channel": conversation, "unfurl_links": false, "unfurl_media": false, "mrkdwn": false});
         let posted = self.show("chat.postMessage", &place, message).await?;
         let (Some(conversation), Some(name)) = (posted["channel"].as_str(), posted["ts"].as_str()) else {
-            return Err(Outcome::Unknown { reason: "Slack did not name the message".to_owned() });
+            return Err(Outcome::Unknown { reason: "Slack did not return a message ID".to_owned() });
         };
         let is_update = message.about().iter().any(|it| matches!(it.purpose, Purpose::StatusUpdate { .. }));
         // A status update keeps its text.
@@ -69,7 +69,7 @@ impl Messenger {
         };
         match self.api.call(method, &placed(blocks::message(message, self.has_buttons))).await {
             Err(CallError::Refused { error, .. }) if is_about_content(&error) => {
-                tracing::warn!(%error, "Slack refused a message; sending a short text instead");
+                tracing::warn!(%error, "Slack rejected a message; falling back to a short plain-text version");
                 self.api.call(method, &placed(blocks::short(message))).await
             }
             shown => shown,
@@ -93,7 +93,7 @@ impl Messenger {
             outcome => outcome,
         })?;
         let Some(conversation) = opened["channel"]["id"].as_str() else {
-            return Err(unavailable("Slack did not name the conversation".to_owned()));
+            return Err(unavailable("Slack did not return a conversation ID".to_owned()));
         };
         let mut known = known();
         if known.len() >= CONVERSATIONS_MAX {
@@ -123,7 +123,7 @@ impl Transport for Messenger {
                 Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
                 Outcome::Unknown { .. } => Updated::Later { after: None },
                 Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
-                    tracing::warn!(reason, "a message in Slack keeps showing an old state");
+                    tracing::warn!(reason, "cannot update a Slack message; it will show an outdated status");
                     Updated::Finally
                 }
                 Outcome::Sent { .. } => Updated::Finally,

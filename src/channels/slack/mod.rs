@@ -58,7 +58,7 @@ struct Settings {
 impl Settings {
     /// `None`: no Slack app is set up.
     fn read(section: &mut Section<'_, '_>) -> Option<Self> {
-        const API: &str = "expected the address of a Web API, such as \"https://slack.com/api\"";
+        const API: &str = "expected the Web API URL, such as \"https://slack.com/api\"";
         let token_file = section.text("token_file", path);
         let signing_secret_file = section.text("signing_secret_file", path);
         let app_token_file = section.text("app_token_file", path);
@@ -68,7 +68,7 @@ impl Settings {
         section.finish();
         if section.is_present() && !section.has("token_file") {
             let hint = "expected `token_file`, a file with the app's bot token (xoxb-…)";
-            section.report_key("token_file", "[deliver.slack] is not complete", hint);
+            section.report_key("token_file", "[deliver.slack] is incomplete", hint);
         }
         let url = api.or_else(|| Url::parse("https://slack.com/api").ok())?;
         Some(Self { token_file: token_file?, signing_secret_file, app_token_file, url, timeout })
@@ -77,22 +77,22 @@ impl Settings {
 
 /// The id of a member, also from what one copies in Slack: the link to a profile, or a mention.
 fn check_address(text: &str) -> Result<String, AddressError> {
-    const HINT: &str = "open the person's profile in Slack, and choose ⋮ and `Copy member ID`";
+    const HINT: &str = "open the user's profile in Slack and choose ⋮, then `Copy member ID`";
     match id_in(text) {
         Some(id) if id.starts_with(['U', 'W']) => Ok(id.to_owned()),
         Some(id) if is_channel(id) || id.starts_with('D') => {
-            let why = "it is a conversation, and pages are for one person";
-            Err(AddressError::new(text, "a member of Slack", why, HINT))
+            let why = "this is a conversation ID, but pages must go to a single user";
+            Err(AddressError::new(text, "a Slack member ID", why, HINT))
         }
-        _ => Err(AddressError::new(text, "a member of Slack", "it is not an id such as U012AB3CD", HINT)),
+        _ => Err(AddressError::new(text, "a Slack member ID", "expected an ID such as U012AB3CD", HINT)),
     }
 }
 
 /// The id of a channel, also from its link.
 fn check_channel(text: &str) -> Result<String, AddressError> {
-    const HINT: &str = "open the channel's menu in Slack, and choose `Copy link`";
+    const HINT: &str = "open the channel's menu in Slack and choose `Copy link`";
     let id = id_in(text).filter(|id| is_channel(id)).map(str::to_owned);
-    id.ok_or_else(|| AddressError::new(text, "a channel of Slack", "it is not an id such as C012AB3CD", HINT))
+    id.ok_or_else(|| AddressError::new(text, "a Slack channel", "expected an ID such as C012AB3CD", HINT))
 }
 
 fn is_channel(id: &str) -> bool {
@@ -153,7 +153,7 @@ mod tests {
             assert_eq!(check_address(text).ok().as_deref(), id, "{text}");
         }
         let refused = check_address("https://acme.slack.com/archives/C024BE91L0").map_err(|error| error.why);
-        assert_eq!(refused, Err("it is a conversation, and pages are for one person".to_owned()));
+        assert_eq!(refused, Err("this is a conversation ID, but pages must go to a single user".to_owned()));
         let of_message = check_channel("https://acme.slack.com/archives/C024BE91L0/p1503435956000247?cid=x");
         assert_eq!(of_message.ok().as_deref(), Some("C024BE91L0"));
     }

@@ -77,11 +77,11 @@ impl Socket {
 
     async fn open(&self) -> Result<WebSocketStream<Upgraded>, String> {
         let opened = self.api.call("apps.connections.open", &json!({})).await.map_err(reason)?;
-        let url = opened["url"].as_str().ok_or("Slack did not name an address")?;
+        let url = opened["url"].as_str().ok_or("Slack did not return a WebSocket URL")?;
         // HTTP opens the connection: `wss` is `https`.
         let address = url.strip_prefix("ws").map(|rest| format!("http{rest}"));
         let key = generate_key();
-        let request = self.http.get(address.ok_or("Slack named an address that is no WebSocket")?);
+        let request = self.http.get(address.ok_or("Slack returned an invalid WebSocket URL")?);
         let request = request
             .header(CONNECTION, "Upgrade")
             .header(UPGRADE, "websocket")
@@ -93,12 +93,12 @@ impl Socket {
             if response.status() != StatusCode::SWITCHING_PROTOCOLS
                 || accept != Some(&derive_accept_key(key.as_bytes()))
             {
-                return Err(format!("Slack answered {} instead of opening a WebSocket", response.status()));
+                return Err(format!("Slack returned {} instead of opening a WebSocket", response.status()));
             }
             response.upgrade().await.map_err(|error| causes(&error.without_url()))
         };
         let upgraded = within(&*self.clock, self.timeout, upgraded).await;
-        let upgraded = upgraded.ok_or("Slack did not open a WebSocket in time")??;
+        let upgraded = upgraded.ok_or("timed out opening a WebSocket to Slack")??;
         let config = WebSocketConfig::default().max_message_size(Some(TEXT_BYTES_MAX));
         Ok(WebSocketStream::from_raw_socket(upgraded, Role::Client, Some(config)).await)
     }
@@ -111,7 +111,7 @@ impl Socket {
             None => socket.insert(self.open().await?),
         };
         loop {
-            let message = socket.next().await.ok_or("Slack has closed the connection")?;
+            let message = socket.next().await.ok_or("Slack closed the connection")?;
             *heard += 1;
             let Message::Text(text) = message.map_err(|error| error.to_string())? else { continue };
             *has_ended = false;
@@ -119,7 +119,7 @@ impl Socket {
             let message: Value = serde_json::from_str(&text).unwrap_or_default();
             if message["type"] == "disconnect" {
                 let reason = message["reason"].as_str().unwrap_or_default();
-                return Err(format!("Slack ends the connection: {reason}"));
+                return Err(format!("Slack is closing the connection: {reason}"));
             }
             let received = pressed(&message["payload"]);
             let ids = received.iter().filter_map(|received| match received {
@@ -164,7 +164,7 @@ impl Polled for Socket {
                 Some(Err(error)) => error,
                 // Only pings.
                 None if connection.received > before => return Poll::default(),
-                None => "Slack is silent".to_owned(),
+                None => "the Slack connection timed out".to_owned(),
             };
             connection.socket = None;
             // Slack renews connections every few hours, which needs no pause.
@@ -184,7 +184,7 @@ impl Polled for Socket {
             if let Some(socket) = &mut connection.socket
                 && let Err(error) = socket.send(acknowledgement(&envelope)).await
             {
-                tracing::warn!(%error, "an answer from Slack could not be confirmed");
+                tracing::warn!(%error, "cannot acknowledge a Slack interaction");
             }
             drop(connection);
             if let Some(reply) = Reply::new(&envelope["payload"], said) {
@@ -202,7 +202,7 @@ fn reason(error: CallError) -> String {
     match error.into() {
         Outcome::Retry { reason, todo: Some(_), .. } => {
             format!(
-                "{reason}: `app_token_file` needs an app-level token (xapp-…) with the scope connections:write"
+                "{reason}: `app_token_file` needs an app-level token (xapp-…) with the connections:write scope"
             )
         }
         Outcome::Retry { reason, .. } | Outcome::Permanent { reason } | Outcome::Unknown { reason } => reason,

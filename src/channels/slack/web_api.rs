@@ -52,12 +52,12 @@ impl WebApi {
                 Err(CallError::Refused { error: "ratelimited".to_owned(), after })
             }
             (_, Some(false)) => {
-                let error = json["error"].as_str().unwrap_or("an error without a name").to_owned();
+                let error = json["error"].as_str().unwrap_or("an unspecified error").to_owned();
                 Err(CallError::Refused { error, after })
             }
             (StatusCode::OK, Some(true)) => Ok(json),
             (status, _) => {
-                let reason = format!("Slack answered {status}");
+                let reason = format!("Slack returned {status}");
                 Err(CallError::Failed(
                     if status.is_client_error() || status == StatusCode::SERVICE_UNAVAILABLE {
                         Outcome::Retry { reason, after, todo: None }
@@ -94,7 +94,7 @@ pub(super) fn is_about_content(error: &str) -> bool {
 
 /// What an error of a method means for a message.
 fn meaning(error: &str, after: Option<Duration>) -> Outcome {
-    let reason = format!("Slack answered {error}");
+    let reason = format!("Slack returned {error}");
     let todo = match error {
         // The address, or the text.
         "channel_not_found" | "user_not_found" | "users_not_found" | "user_not_visible" | "user_disabled"
@@ -103,7 +103,7 @@ fn meaning(error: &str, after: Option<Duration>) -> Outcome {
         // The documents say that a part may have succeeded.
         "fatal_error" | "internal_error" => return Outcome::Unknown { reason },
         "missing_scope" | "no_permission" => {
-            "give the Slack app the scopes chat:write and im:write, and install it again"
+            "add the chat:write and im:write scopes to the Slack app and reinstall it"
         }
         "invalid_auth"
         | "not_authed"
@@ -111,19 +111,17 @@ fn meaning(error: &str, after: Option<Duration>) -> Outcome {
         | "token_revoked"
         | "token_expired"
         | "not_allowed_token_type" => {
-            "install the Slack app again, put its bot token (xoxb-…) into `token_file`, and restart the server"
+            "reinstall the Slack app, save its bot token (xoxb-…) to `token_file`, and restart the server"
         }
         "not_in_channel" => "add the Slack app to the conversation",
-        "messages_tab_disabled" => "switch on the Messages Tab of the Slack app, under App Home",
+        "messages_tab_disabled" => "enable the Messages Tab under App Home in the Slack app's settings",
         "access_denied"
         | "accesslimited"
         | "ekm_access_denied"
         | "enterprise_is_restricted"
         | "restricted_action"
         | "team_access_not_granted"
-        | "two_factor_setup_required" => {
-            "ask an administrator of the Slack workspace to let the app send messages"
-        }
+        | "two_factor_setup_required" => "ask a Slack workspace admin to allow the app to send messages",
         // `ratelimited`, `service_unavailable` and the like pass by themselves.
         _ => return Outcome::Retry { reason, after, todo: None },
     };

@@ -153,20 +153,20 @@ impl Telegram {
         }
         match result(&self.ask(&self.poller, "getUpdates", &body).await?)? {
             Value::Array(updates) if updates.iter().all(|update| update["update_id"].is_i64()) => Ok(updates),
-            _ => Err(Outcome::Unknown { reason: "the answer is no list of updates".to_owned() }),
+            _ => Err(Outcome::Unknown { reason: "the response is not a list of updates".to_owned() }),
         }
     }
 
     async fn give(&self, hint: Hint) {
         match hint {
             Hint::ForeignButton { query } => {
-                self.show(&query, "Only the person whom this message was for can answer it.").await;
+                self.show(&query, "Only the person who was paged can respond.").await;
             }
             Hint::Address(address) => {
                 let place =
                     if address.chat.is_private() { "to your contact methods" } else { "as a team channel" };
                 let text = format!(
-                    "The id of this chat is {address}. In pd, add it {place}, with the type Telegram."
+                    "This chat's ID is {address}. In pd, add it {place} and choose Telegram as the type."
                 );
                 self.tell(&address, &text).await;
             }
@@ -185,7 +185,7 @@ impl Telegram {
 
     async fn reply(&self, method: &str, body: &Value) {
         if let Err(outcome) = self.call(method, body).await {
-            tracing::debug!(method, ?outcome, "a reply did not reach Telegram");
+            tracing::debug!(method, ?outcome, "cannot send a reply to Telegram");
         }
     }
 }
@@ -394,15 +394,15 @@ mod tests {
     fn a_notice_keeps_what_was_done_and_what_waits() {
         let said = |status: fn(u32) -> String| {
             let line = |n| format!("#{n} disk: {}: {}\n", "💥".repeat(50), status(n));
-            format!("Escalated.\n{}Waiting for you: #9.", (1..=5).map(line).collect::<String>())
+            format!("Escalated.\n{}Still unacknowledged: #9.", (1..=5).map(line).collect::<String>())
         };
         assert_eq!(
-            notice(&said(|_| "acknowledged by you since 02:15".to_owned())),
-            "Escalated.\n#1, #2, #3, #4, #5: acknowledged by you since 02:15\nWaiting for you: #9."
+            notice(&said(|_| "acknowledged by you at 02:15".to_owned())),
+            "Escalated.\n#1, #2, #3, #4, #5: acknowledged by you at 02:15\nStill unacknowledged: #9."
         );
         let cut = notice(&said(|n| format!("assigned to {} {n}", "💥".repeat(40))));
         assert!(
-            cut.starts_with("Escalated.\n#1: assigned") && cut.ends_with("…\nWaiting for you: #9."),
+            cut.starts_with("Escalated.\n#1: assigned") && cut.ends_with("…\nStill unacknowledged: #9."),
             "{cut}"
         );
         assert!(cut.encode_utf16().count() <= NOTICE_UNITS_MAX, "{cut}");

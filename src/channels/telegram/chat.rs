@@ -92,9 +92,9 @@ pub(super) fn check_team_address(text: &str) -> Result<String, AddressError> {
 }
 
 fn checked(text: &str, address: Option<Address>) -> Result<String, AddressError> {
-    const WHY: &str = "it is not a number, nor a group's topic such as -1001234567890/15";
-    const HINT: &str = "write /start to your bot: it answers with the id";
-    address.map(|it| it.to_string()).ok_or_else(|| AddressError::new(text, "the id of a chat", WHY, HINT))
+    const WHY: &str = "expected a number, or a group topic such as -1001234567890/15";
+    const HINT: &str = "send /start to your bot to get the ID";
+    address.map(|it| it.to_string()).ok_or_else(|| AddressError::new(text, "a Telegram chat ID", WHY, HINT))
 }
 
 /// Names a message. Its number alone does not: the same one comes again in other chats, and with another bot.

@@ -30,7 +30,7 @@ fn labels(message: &Message) -> Vec<String> {
 
 #[test]
 fn buttons_are_for_all_incidents_or_for_each() {
-    let all = ["Acknowledge", "Escalate", "Resolve", "Snooze 1 h"];
+    let all = ["Acknowledge", "Escalate", "Resolve", "Snooze 1h"];
     assert_eq!(labels(&message(1, 47)), all);
     assert_eq!(labels(&message(3, 55)), all);
     let mut many = message(50, 56);
@@ -41,7 +41,7 @@ fn buttons_are_for_all_incidents_or_for_each() {
 
 #[test]
 fn a_test_has_its_button() {
-    assert_eq!(labels(&fixture::test_message(None)), ["It reached me"]);
+    assert_eq!(labels(&fixture::test_message(None)), ["Confirm receipt"]);
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn buttons_go_when_they_change_nothing() {
         Arc::make_mut(&mut message.about_mut()[0].incident).status = status;
         labels(&message)
     };
-    assert_eq!(with(Status::Acknowledged), ["Resolve", "Snooze 1 h"]);
+    assert_eq!(with(Status::Acknowledged), ["Resolve", "Snooze 1h"]);
     let resolved = Status::Resolved { at: Timestamp::EPOCH, reason: ResolveReason::Requested };
     assert_eq!(with(resolved), Vec::<String>::new());
 }

@@ -62,7 +62,9 @@ impl Callbacks for SignedCallbacks {
             return Err(CallbackError::Forged);
         }
         Ok(match (fields.get("MessageSid"), fields.get("CallSid")) {
-            ("", "") => return Err(CallbackError::Invalid("neither a message nor a call".to_owned())),
+            ("", "") => {
+                return Err(CallbackError::Invalid("the callback has no MessageSid or CallSid".to_owned()));
+            }
             ("", call) => Vec::from_iter(answer_of_call(&fields, call)),
             (sid, _) => match fields.get("MessageStatus") {
                 "" | "receiving" | "received" => {
@@ -83,7 +85,7 @@ impl Callbacks for SignedCallbacks {
             ("", _) if said.is_empty() => String::new(),
             ("", _) => format!("<Message>{}</Message>", escape(&reply(&said))),
             (_, "") if fields.get("Direction") == "inbound" => {
-                say("Nobody takes calls at this number. It calls when an incident needs you. Goodbye.")
+                say("This number is only used for incident notifications and does not accept calls. Goodbye.")
             }
             (_, "") => String::new(),
             (_, digits) => {
@@ -262,7 +264,7 @@ mod tests {
             (
                 "?token=t",
                 vec![("CallSid", "S1"), ("AnsweredBy", "machine_start")],
-                Some("an answering machine took the call"),
+                Some("the call went to voicemail"),
             ),
         ] {
             let expected = expected.map(|reason| Received::Undelivered {
@@ -279,6 +281,6 @@ mod tests {
         let form = [("CallSid", "CA2"), ("CallStatus", "ringing"), ("Direction", "inbound")];
         let (received, response) = call("", &form, &[]);
         assert_eq!(received, []);
-        assert!(response.contains("Nobody takes calls"), "{response}");
+        assert!(response.contains("does not accept calls"), "{response}");
     }
 }

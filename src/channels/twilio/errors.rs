@@ -19,22 +19,22 @@ enum Cause {
 }
 
 const LOGIN: &str = "check `account`, `token_file`, `key` and `secret_file` in [deliver.twilio]";
-const BALANCE: &str = "top up the Twilio account, or activate it again in Twilio's console";
-const TRIAL: &str =
-    "upgrade the Twilio account: a trial account sends only Twilio's own texts, and only to verified numbers";
+const BALANCE: &str = "add funds to the Twilio account or reactivate it in the Twilio Console";
+const TRIAL: &str = "upgrade the Twilio account: trial accounts can only send Twilio's predefined messages, and only to \
+     verified numbers";
 const UNVERIFIED: &str =
-    "verify the number in Twilio's console, or upgrade the account and have its compliance profile approved";
-const TOLL_FREE: &str = "have the toll-free number verified in Twilio's console, or send from another one";
-const FROM: &str =
-    "set `from` and `voice_from` in [deliver.twilio] to numbers of this Twilio account that can send there";
+    "verify the number in the Twilio Console, or upgrade the account and get its compliance profile approved";
+const TOLL_FREE: &str =
+    "complete toll-free verification in the Twilio Console, or send from a different number";
+const FROM: &str = "set `from` and `voice_from` in [deliver.twilio] to numbers in this Twilio account that can \
+                    reach the destination";
 const SERVICE: &str =
-    "check the messaging service in `from` of [deliver.twilio]: it needs a number that can send";
-const COUNTRY: &str =
-    "allow messages and calls to this country in the geographic permissions of Twilio's console";
+    "check that the messaging service set as `from` in [deliver.twilio] has a number that can send SMS";
+const COUNTRY: &str = "enable messages and calls to this country under geo permissions in the Twilio Console";
 const CALLBACK: &str =
-    "set `public_url` to an address that Twilio can call, or `callbacks = false` in [deliver.twilio]";
+    "set `public_url` to a URL that Twilio can reach, or set `callbacks = false` in [deliver.twilio]";
 const DAY: &str = "ask Twilio for a higher daily limit";
-const OTHER: &str = "look the error up at https://www.twilio.com/docs/api/errors";
+const OTHER: &str = "look up the error at https://www.twilio.com/docs/api/errors";
 
 fn cause(code: u64) -> Cause {
     match code {
@@ -73,7 +73,7 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
     if answer.status.is_success() {
         let code = body["error_code"].as_u64();
         return match (text("sid"), failure(text("status"), "", code), code.map(cause)) {
-            ("", ..) => Outcome::Unknown { reason: format!("{}, without the message's SID", answer.status) },
+            ("", ..) => Outcome::Unknown { reason: format!("{} without a message SID", answer.status) },
             (sid, None, _) => Outcome::Sent { receipt: sid.to_owned() },
             // Twilio has created it, and given it up at once.
             (_, Some(reason), Some(Cause::Account(todo))) => {
@@ -104,7 +104,7 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
         }
         _ => match code.map_or(Cause::Account(OTHER), cause) {
             Cause::Address if code == Some(21610) => Outcome::Permanent {
-                reason: format!("{reason}: text START to the number that messages come from"),
+                reason: format!("{reason}: text START to the sending number to opt back in"),
             },
             Cause::Address => Outcome::Permanent { reason },
             Cause::Account(todo) => unavailable(None, Some(todo)),
@@ -116,29 +116,31 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
 /// Why a message or a call did not reach its recipient; `None`: it may have.
 pub(super) fn failure(status: &str, answered_by: &str, code: Option<u64>) -> Option<String> {
     if answered_by.starts_with("machine") || answered_by == "fax" {
-        return Some("an answering machine took the call".to_owned());
+        return Some("the call went to voicemail".to_owned());
     }
     let status = match status {
         "undelivered" => "not delivered",
         "failed" => "failed",
-        "canceled" => "cancelled",
+        "canceled" => "canceled",
         "busy" => "busy",
         "no-answer" => "nobody answered the call",
         _ => return None,
     };
     let why = match code {
         None => return Some(status.to_owned()),
-        Some(21610) => "the recipient has texted STOP, and has to text START",
-        Some(30001 | 30036) => "it waited too long",
+        Some(21610) => "the recipient opted out with STOP and must text START",
+        Some(30001 | 30036) => "the message expired in the queue",
         Some(30002) => "the Twilio account is suspended",
-        Some(30003) => "the phone is off or out of reach",
-        Some(30004) => "the recipient or the carrier blocks messages",
+        Some(30003) => "the phone is off or has no signal",
+        Some(30004) => "the recipient or carrier blocked the message",
         Some(30005) => "the number does not exist",
-        Some(30006) => "a landline, or an unreachable carrier",
-        Some(30007) => "the carrier takes it for spam",
-        Some(30032) => return Some(format!("{status}: carriers block the sender's number: {TOLL_FREE}")),
-        Some(30034) => "the sender's number is not registered with the carriers",
-        Some(code) => return Some(format!("{status} (Twilio's error {code})")),
+        Some(30006) => "the number is a landline or the carrier is unreachable",
+        Some(30007) => "the carrier filtered it as spam",
+        Some(30032) => {
+            return Some(format!("{status}: carriers are blocking the sending number: {TOLL_FREE}"));
+        }
+        Some(30034) => "the sending number is not registered with the carriers",
+        Some(code) => return Some(format!("{status} (Twilio error {code})")),
     };
     Some(format!("{status}: {why}"))
 }
@@ -205,10 +207,10 @@ mod tests {
             ("sent", "", None, None),
             ("completed", "human", None, None),
             ("completed", "unknown", None, None),
-            ("undelivered", "", Some(30003), Some("not delivered: the phone is off or out of reach")),
-            ("failed", "", Some(31000), Some("failed (Twilio's error 31000)")),
+            ("undelivered", "", Some(30003), Some("not delivered: the phone is off or has no signal")),
+            ("failed", "", Some(31000), Some("failed (Twilio error 31000)")),
             ("no-answer", "", None, Some("nobody answered the call")),
-            ("in-progress", "machine_start", None, Some("an answering machine took the call")),
+            ("in-progress", "machine_start", None, Some("the call went to voicemail")),
         ] {
             assert_eq!(failure(status, answered_by, code).as_deref(), expected, "{status}");
         }

@@ -46,7 +46,7 @@ impl<'a> List<'a> {
 
     /// Returns the path of the next page, if that is needed.
     pub(super) fn add(&mut self, page: &Value) -> Result<Option<String>, Outcome> {
-        let unreadable = || Outcome::Unknown { reason: "the list of messages cannot be read".to_owned() };
+        let unreadable = || Outcome::Unknown { reason: "cannot parse Twilio's message list".to_owned() };
         let messages = page["messages"].as_array().ok_or_else(unreadable)?;
         self.pages += 1;
         let texts: Vec<_> = messages.iter().filter_map(|message| self.text(message)).collect();
@@ -60,7 +60,8 @@ impl<'a> List<'a> {
             tracing::error!(
                 from = self.unread_since.to_iso(),
                 until = reached.map(Timestamp::to_iso),
-                "Twilio lists too many messages, so answers of this time may be lost: set `callbacks = true` in [deliver.twilio]"
+                "too many Twilio messages to poll; replies from this period may be lost: set `callbacks = \
+                 true` in [deliver.twilio]"
             );
             return Ok(None);
         }

@@ -29,7 +29,7 @@ use self::voice::Voice;
 use super::answers::{Callbacks, Polled};
 use super::content::Content;
 use super::provider_client::{ProviderClient, read_secret};
-use super::providers::Provider;
+use super::providers::{Provider, Serves};
 use crate::Proxy;
 
 /// In the configuration, in the status, and in the URL that Twilio calls.
@@ -74,8 +74,11 @@ pub(super) fn connect(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -
     let phone = settings.voice_from.clone().map(|from| Arc::new(Voice { twilio: Arc::clone(&twilio), from }));
     let callbacks = settings.callbacks.then(|| Arc::new(SignedCallbacks::new(token)) as Arc<dyn Callbacks>);
     let polled = (!settings.callbacks).then(|| Arc::new(Poller::new(twilio, sms.clone())) as Arc<dyn Polled>);
-    let sms = sms.map(|sms| (Channel::Sms, Provider::new(NAME, sms)));
-    let phone = phone.map(|voice| (Channel::Phone, Provider::new(NAME, voice)));
+    let sms =
+        sms.map(|sms| (Channel::Sms, Provider { serves: Serves::International, ..Provider::new(NAME, sms) }));
+    let phone = phone.map(|voice| {
+        (Channel::Phone, Provider { serves: Serves::International, ..Provider::new(NAME, voice) })
+    });
     Ok(Services { providers: sms.into_iter().chain(phone).collect(), callbacks, polled })
 }
 
@@ -95,7 +98,7 @@ impl Twilio {
     /// Creates a message or a call, once.
     async fn create(&self, resource: &str, form: &[(&str, &str)]) -> Outcome {
         let Ok(url) = self.account.join(resource) else {
-            return Outcome::Permanent { reason: format!("{resource} is no resource") };
+            return Outcome::Permanent { reason: format!("invalid Twilio resource {resource}") };
         };
         let login = |request: RequestBuilder| request.basic_auth(&self.login.0, Some(&self.login.1));
         match self.client.post_form(url, form, login).await {
@@ -108,7 +111,8 @@ impl Twilio {
     async fn read(&self, path: &str) -> Result<Value, Outcome> {
         let url = self.account.join(path).ok().filter(|url| url.origin() == self.account.origin());
         // The login is for Twilio alone.
-        let url = url.ok_or_else(|| Outcome::Permanent { reason: format!("{path} is not at Twilio") })?;
+        let url =
+            url.ok_or_else(|| Outcome::Permanent { reason: format!("{path} is not a Twilio API URL") })?;
         let request = self.client.http().get(url).basic_auth(&self.login.0, Some(&self.login.1));
         let answer = self.client.ask(request).await?;
         if answer.status.is_success() { Ok(answer.json()) } else { Err(errors::outcome(&answer)) }
@@ -126,6 +130,7 @@ fn international(address: &str) -> Result<(), Outcome> {
     if address.starts_with('+') {
         return Ok(());
     }
-    let reason = "the number has no country code: change the contact method to one such as +49 170 1234567";
+    let reason = "the number has no country code: update the contact method to international format, \
+                  such as +49 170 1234567";
     Err(Outcome::Permanent { reason: reason.to_owned() })
 }

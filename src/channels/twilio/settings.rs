@@ -62,11 +62,12 @@ impl Settings {
         }
         section.require_both("key", "secret_file");
         if !(section.has("account") && section.has("token_file")) {
-            let hint = "expected `account`, the account's SID, and `token_file`, a file with its auth token";
-            section.report_key("account", "[deliver.twilio] is not complete", hint);
+            let hint =
+                "expected `account` (the account SID) and `token_file` (a file containing the auth token)";
+            section.report_key("account", "[deliver.twilio] is incomplete", hint);
         }
         if !(section.has("from") || section.has("voice_from")) {
-            let hint = "expected a number of the account, such as `from = \"+15550100100\"`";
+            let hint = "expected one of the account's phone numbers, such as `from = \"+15550100100\"`";
             section.report_key("from", "[deliver.twilio] has no `from`", hint);
         }
         let voice_from = voice_from.or_else(|| match &from {
@@ -92,7 +93,7 @@ fn sid(text: &str, prefix: &str) -> Result<String, String> {
     if digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         Ok(text.to_owned())
     } else {
-        Err(format!("expected {prefix} and 32 digits from 0 to f, as in Twilio's console"))
+        Err(format!("expected {prefix} followed by 32 hex digits, as shown in the Twilio Console"))
     }
 }
 
@@ -106,14 +107,14 @@ fn sender(text: &str) -> Result<Sender, String> {
 
 /// A telephone number with its country's code: `+15550100100`.
 fn number(text: &str) -> Result<String, String> {
-    const EXPECTED: &str = "expected a number with its country's code, such as \"+15550100100\"";
+    const EXPECTED: &str = "expected a phone number with a country code, such as \"+15550100100\"";
     let read = address::phone(text, None).map_err(|refused| format!("{}: {EXPECTED}", refused.why))?;
     let code = read.country_code.ok_or(EXPECTED)?;
     Ok(format!("+{code}{}", read.number))
 }
 
 fn origin(text: &str) -> Result<Url, String> {
-    const EXPECTED: &str = "expected the address of Twilio's API, such as \"https://api.twilio.com\"";
+    const EXPECTED: &str = "expected the Twilio API URL, such as \"https://api.twilio.com\"";
     let url = url(text, EXPECTED)?;
     let is_plain = url.path() == "/" && url.query().is_none() && url.username().is_empty();
     if is_plain { Ok(url) } else { Err(EXPECTED.to_owned()) }
@@ -176,16 +177,13 @@ mod tests {
     #[test]
     fn what_cannot_work_is_refused() {
         for (text, said) in [
-            ("account = \"AC1\"", "expected AC and 32 digits"),
+            ("account = \"AC1\"", "expected AC followed by 32 hex digits"),
             (ACCOUNT, "has no `from`"),
-            ("from = \"+15550100100\"", "is not complete"),
-            (&format!("{ACCOUNT}from = \"0555 010 0100\""), "country's code"),
-            (&format!("{ACCOUNT}from = \"MG7\""), "expected MG and 32 digits"),
-            (&format!("{ACCOUNT}from = \"12345\"\nsecret_file = \"/s\""), "go together"),
-            (
-                &format!("{ACCOUNT}from = \"12345\"\nurl = \"https://a.example/v1\""),
-                "address of Twilio's API",
-            ),
+            ("from = \"+15550100100\"", "is incomplete"),
+            (&format!("{ACCOUNT}from = \"0555 010 0100\""), "country code"),
+            (&format!("{ACCOUNT}from = \"MG7\""), "expected MG followed by 32 hex digits"),
+            (&format!("{ACCOUNT}from = \"12345\"\nsecret_file = \"/s\""), "must be set together"),
+            (&format!("{ACCOUNT}from = \"12345\"\nurl = \"https://a.example/v1\""), "the Twilio API URL"),
         ] {
             let error = read(text, None).unwrap_err();
             assert!(error.contains(said), "{text}: {error}");

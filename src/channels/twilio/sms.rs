@@ -63,12 +63,14 @@ impl Sms {
 pub(super) fn text(message: &Message) -> String {
     let content = Content::of(message);
     let hint = Keys::of(message).map(|keys| format!("\n{}", keys.hint())).unwrap_or_default();
-    fitting(|chars| format!("{}{hint}", content.short(chars)))
+    // What a colleague wrote is worth twice the segments.
+    let scale = if content.incidents.first().is_some_and(|first| first.is_personal) { 2 } else { 1 };
+    fitting(scale, |chars| format!("{}{hint}", content.short(chars)))
 }
 
 /// The reply to an answer, in few segments.
 pub(super) fn reply(said: &str) -> String {
-    fitting(|chars| shortened(said, chars))
+    fitting(1, |chars| shortened(said, chars))
 }
 
 /// Shortens the longest lines of a reply in the middle: each begins with an incident's number, and ends with how it stands.
@@ -89,13 +91,13 @@ pub(super) fn shortened(said: &str, chars_max: usize) -> String {
 }
 
 /// The longest text that costs few segments; `compose` gets the number of characters that it may use.
-fn fitting(compose: impl Fn(usize) -> String) -> String {
-    let mut chars = GSM_MAX;
+fn fitting(scale: usize, compose: impl Fn(usize) -> String) -> String {
+    let mut chars = scale * GSM_MAX;
     loop {
         let text = simple_signs(&compose(chars));
         let excess = match gsm_length(&text) {
-            Some(length) => length.saturating_sub(GSM_MAX),
-            None => text.encode_utf16().count().saturating_sub(UNICODE_MAX),
+            Some(length) => length.saturating_sub(scale * GSM_MAX),
+            None => text.encode_utf16().count().saturating_sub(scale * UNICODE_MAX),
         };
         if excess == 0 || chars == 0 {
             return text;
@@ -149,13 +151,13 @@ mod tests {
         assert_eq!(gsm_length("[#7] 5 €"), Some(11));
         assert_eq!(gsm_length("ł"), None);
         // Even if nothing but the link has room.
-        assert_eq!(fitting(|chars| "x".repeat(chars + 500)).len(), 500);
+        assert_eq!(fitting(1, |chars| "x".repeat(chars + 500)).len(), 500);
     }
 
     #[test]
     fn a_long_reply_keeps_what_was_done_and_what_waits() {
-        let line = |number| format!("#{number} {}: acknowledged by you since 02:15\n", "x".repeat(60));
-        let waiting = "Waiting for you: #9. Reply: ack 9";
+        let line = |number| format!("#{number} {}: acknowledged by you at 02:15\n", "x".repeat(60));
+        let waiting = "Still unacknowledged: #9. Reply: ack 9";
         let text = reply(&((1..=5).map(line).collect::<String>() + waiting));
         assert!(text.len() <= GSM_MAX && text.ends_with(waiting) && text.contains("\n#5 "), "{text}");
         assert_eq!(text.matches("acknowledged by you").count(), 5, "{text}");

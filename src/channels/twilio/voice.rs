@@ -68,7 +68,9 @@ fn script(message: &Message, report_url: Option<&str>) -> String {
             }
             // Without a URL to call, Twilio cannot say which key was pressed.
             (None, Some(_)) => {
-                let part = say(&format!("{speech} Keys do not work in this call. Please answer in P D."));
+                let part = say(&format!(
+                    "{speech} Keypad input is not available on this call. Please respond in P D."
+                ));
                 format!("{part}<Pause length=\"2\"/>{part}")
             }
             (_, None) => format!("{0}<Pause length=\"2\"/>{0}", say(&speech)),
@@ -146,7 +148,7 @@ mod tests {
     #[test]
     fn a_call_without_an_address_for_answers_offers_no_keys() {
         let script = script(&fixture::message(), None);
-        assert!(!script.contains("Gather") && script.contains("answer in P D"), "{script}");
+        assert!(!script.contains("Gather") && script.contains("respond in P D"), "{script}");
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! The Web Push channel: notifications that `pd` encrypts for one browser, and hands to that browser's push service.
 //!
 //! An address is the subscription's endpoint, with its two keys as the fragment: `URL#P256DH.AUTH`. The addressee's secret
-//! is the installation's key. A service does not recognise a repeat, so a message without an answer is not sent again.
+//! is the installation's key. Push services do not deduplicate, but the app's service worker shows a repeat silently.
 
 mod crypto;
 mod payload;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::future::BoxFuture;
 use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue};
 use pd_base::address::AddressError;
-use pd_domain::channel::Channel;
+use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
+use pd_domain::channel::{Channel, PUSH_SUBSCRIPTION_GONE};
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use reqwest::{RequestBuilder, StatusCode};
 use serde_json::json;
@@ -26,11 +29,16 @@ pub(crate) use self::payload::Payload;
 use super::driver::{Addresses, Configured, Connection, Driver, Setup};
 use super::preview::Preview;
 use super::receivers::{self, Receivers, permanent};
+use super::text;
 
 /// How long a service keeps a message for a device that is off. Who comes back later has the app.
 const KEPT_FOR: Duration = Duration::from_hours(4);
 /// Services take up to a day; the rest is for clocks that are wrong.
 const PROOF_LIFETIME: Duration = Duration::from_hours(12);
+/// Apple asks senders not to create a new VAPID token more than once an hour.
+const PROOF_REUSED_FOR: Duration = Duration::from_hours(6);
+/// Users choose their push services, so the cache needs a bound.
+const PROOFS_MAX: usize = 256;
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::WebPush,
@@ -51,7 +59,11 @@ pub(crate) const DRIVER: Driver = Driver {
                 Arc::clone(deps.clock),
             );
             let mailbox = deps.settings.email.as_ref().map(|email| email.from.email.to_string());
-            Connection::direct(receivers.map(|receivers| WebPush { receivers, mailbox }))
+            Connection::direct(receivers.map(|receivers| WebPush {
+                receivers,
+                mailbox,
+                proofs: Mutex::default(),
+            }))
         }))
     }),
 };
@@ -61,9 +73,9 @@ fn check_address(text: &str) -> Result<String, AddressError> {
         Some(_) => Ok(text.trim().to_owned()),
         None => Err(AddressError::new(
             text,
-            "the subscription of a browser",
-            "it is no URL with two keys",
-            "open the app on that device, and turn push on under Me",
+            "a browser push subscription",
+            "expected a URL and two keys",
+            "open the web app on that device and turn on push under Me",
         )),
     }
 }
@@ -78,9 +90,10 @@ fn split(address: &str) -> Option<(Url, ReceiverKeys)> {
 
 fn explain(status: StatusCode) -> Option<&'static str> {
     match status {
-        StatusCode::NOT_FOUND | StatusCode::GONE => Some("the browser has ended its subscription"),
+        StatusCode::NOT_FOUND | StatusCode::GONE => Some(PUSH_SUBSCRIPTION_GONE),
         StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Some(
-            "the subscription may be of another installation, the clock may be wrong, or Apple wants a public name in `public_url`",
+            "the subscription may belong to another installation, the clock may be wrong, or Apple may \
+             require a public hostname in `public_url`",
         ),
         _ => None,
     }
@@ -90,6 +103,8 @@ struct WebPush {
     receivers: Receivers,
     /// The address that mails come from.
     mailbox: Option<String>,
+    /// `Authorization` headers and when they were signed, by the origin of the push service.
+    proofs: Mutex<BTreeMap<String, (HeaderValue, Timestamp)>>,
 }
 
 impl WebPush {
@@ -106,18 +121,31 @@ impl WebPush {
         }
     }
 
-    fn request(&self, message: &Message) -> Option<(Url, HeaderMap, Vec<u8>)> {
-        let (endpoint, keys) = split(&message.to.address)?;
+    fn authorization(&self, endpoint: &Url, message: &Message) -> Option<HeaderValue> {
+        let audience = endpoint.origin().ascii_serialization();
+        let mut proofs = self.proofs.lock();
+        proofs.retain(|_, (_, signed_at)| {
+            message.at.since(*signed_at).max(signed_at.since(message.at)) < PROOF_REUSED_FOR
+        });
+        if let Some((proof, _)) = proofs.get(&audience) {
+            return Some(proof.clone());
+        }
         let claims = json!({
-            "aud": endpoint.origin().ascii_serialization(),
+            "aud": audience,
             "exp": message.at.plus(PROOF_LIFETIME).as_millis() / 1000,
             "sub": self.contact(&message.public_url),
         });
+        let proof: HeaderValue = crypto::authorization(message.to.secret.as_ref()?, &claims)?.parse().ok()?;
+        if proofs.len() < PROOFS_MAX {
+            proofs.insert(audience, (proof.clone(), message.at));
+        }
+        Some(proof)
+    }
+
+    fn request(&self, message: &Message) -> Option<(Url, HeaderMap, Vec<u8>)> {
+        let (endpoint, keys) = split(&message.to.address)?;
         let mut headers = HeaderMap::new();
-        headers.insert(
-            AUTHORIZATION,
-            crypto::authorization(message.to.secret.as_ref()?, &claims)?.parse().ok()?,
-        );
+        headers.insert(AUTHORIZATION, self.authorization(&endpoint, message)?);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("aes128gcm"));
         headers.insert("ttl", KEPT_FOR.as_secs().into());
@@ -135,21 +163,57 @@ impl Transport for WebPush {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             let Some((endpoint, headers, body)) = self.request(message) else {
-                return permanent("the keys of this subscription cannot be used");
+                return permanent("the subscription's keys are invalid");
             };
-            // That is how Edge's service says "too many".
-            let mut is_throttled = false;
-            let explain = |status| {
-                is_throttled = status == StatusCode::NOT_ACCEPTABLE;
+            let mut answered = None;
+            let explain = |status: StatusCode, body: &[u8]| {
+                answered = Some(status);
+                if !status.is_success() {
+                    let response = text::reason(&String::from_utf8_lossy(body), endpoint.path());
+                    tracing::warn!(service = endpoint.host_str(), %status, %response, "push service rejected a message");
+                }
                 explain(status)
             };
             let complete = |request: RequestBuilder| request.headers(headers);
-            match self.receivers.post_explained(endpoint.as_str(), body, complete, explain).await {
-                Outcome::Permanent { reason } if is_throttled => {
+            let outcome = self.receivers.post_explained(endpoint.as_str(), body, complete, explain).await;
+            match outcome {
+                Outcome::Permanent { reason } | Outcome::Unknown { reason }
+                    if answered.is_some_and(|status| may_retry(&endpoint, status)) =>
+                {
                     Outcome::Retry { reason, after: None, todo: None }
                 }
                 outcome => outcome,
             }
         })
+    }
+}
+
+fn may_retry(endpoint: &Url, status: StatusCode) -> bool {
+    match status {
+        // That is how Edge's service says "too many".
+        StatusCode::NOT_ACCEPTABLE => true,
+        // The message may have been delivered. Safari shows pushes without the service worker, so it would ring twice.
+        StatusCode::INTERNAL_SERVER_ERROR | StatusCode::BAD_GATEWAY | StatusCode::GATEWAY_TIMEOUT => {
+            !endpoint.domain().is_some_and(|domain| domain.ends_with(".push.apple.com"))
+        }
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn server_errors_are_retried_unless_the_device_could_ring_twice() -> Result<(), url::ParseError> {
+        let google = Url::parse("https://fcm.googleapis.com/wp/a")?;
+        let apple = Url::parse("https://web.push.apple.com/a")?;
+        for status in
+            [StatusCode::INTERNAL_SERVER_ERROR, StatusCode::BAD_GATEWAY, StatusCode::GATEWAY_TIMEOUT]
+        {
+            assert!(may_retry(&google, status) && !may_retry(&apple, status), "{status}");
+        }
+        assert!(!may_retry(&google, StatusCode::FORBIDDEN));
+        Ok(())
     }
 }

@@ -1,7 +1,10 @@
 //! What a browser gets: the form that Safari shows by itself, and beside it what the app's worker needs for buttons.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use pd_pipeline::notify::transport::Message;
 use serde::Serialize;
+use sha2::{Digest as _, Sha256};
 
 use crate::answers::APP_QUERY;
 use crate::buttons::buttons;
@@ -21,6 +24,8 @@ pub(crate) struct Payload {
     /// The number of the RFC marks the form.
     web_push: u16,
     pub(super) notification: Notification,
+    /// The same for a retry, unless it bundles other incidents.
+    id: String,
     loud: bool,
     /// Where buttons post their choice.
     answer: Option<String>,
@@ -38,12 +43,21 @@ pub(super) struct Notification {
     tag: String,
 }
 
+fn retry_id(message: &Message) -> String {
+    let mut hash = Sha256::new_with_prefix(message.id_text());
+    for incident in message.about() {
+        hash.update(&incident.id);
+    }
+    URL_SAFE_NO_PAD.encode(&hash.finalize()[..12])
+}
+
 impl Payload {
     pub(crate) fn new(message: &Message) -> Self {
         let (first, home) = (message.about().first(), format!("{}/app/", message.public_url));
         let answer_url = message.answer_url().filter(|_| first.is_some() || message.is_test());
         let mut payload = Self {
             web_push: 8030,
+            id: retry_id(message),
             loud: message.is_loud(),
             answer: answer_url.as_ref().map(|url| format!("{url}?{APP_QUERY}")),
             buttons: buttons(message).iter().take(BUTTONS_MAX).map(|it| (it.choice, it.label)).collect(),

@@ -12,6 +12,7 @@ use pd_domain::purpose::Purpose;
 use pd_domain::responder::Reply;
 use pd_pipeline::notify::transport::{AboutEntry, AboutIncident, Message, MessageKind};
 use pd_wire::event::Enqueue;
+use pd_wire::rest::incident::ConferenceBridge;
 use pd_wire::webhook;
 
 use crate::event_details::event_details;
@@ -41,28 +42,28 @@ fn id(message: &Message, about: &AboutIncident) -> String {
     format!("{entry}-{}-{}", message.id.map_or(0, |id| id.page().epoch()), event.part)
 }
 
-/// A test message.
+/// A message about no incident, such as a test.
 pub(super) fn ping(message: &Message) -> webhook::Body {
+    // Receivers ignore pings, so an outage page has its own event type.
+    let (event_type, text) = match &message.kind {
+        MessageKind::OutagePage(page) => {
+            ("pd.outage_page", format!("{}\n{}", page.headline, page.lines.join("\n")))
+        }
+        MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Notice(_) => {
+            ("pagey.ping", notice_line(message))
+        }
+        _ if confirm_url(message).is_some() => ("pagey.ping", notice_line(message)),
+        MessageKind::Incidents(_) | MessageKind::Test { .. } => ("pagey.ping", "Hello from pd!".to_owned()),
+    };
     webhook::Body {
         event: webhook::Event {
             id: message_id(message),
-            event_type: "pagey.ping".to_owned(),
+            event_type: event_type.to_owned(),
             resource_type: "pagey".to_owned(),
             occurred_at: message.at.to_iso_millis(),
             agent: None,
             client: None,
-            data: webhook::Data::Ping(webhook::Ping {
-                message: if matches!(
-                    message.kind,
-                    MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Notice(_)
-                ) || confirm_url(message).is_some()
-                {
-                    notice_line(message)
-                } else {
-                    "Hello from pd!".to_owned()
-                },
-                kind: "ping".to_owned(),
-            }),
+            data: webhook::Data::Ping(webhook::Ping { message: text, kind: "ping".to_owned() }),
         },
     }
 }
@@ -92,7 +93,7 @@ fn with_details(message: &Message, about: &AboutIncident) -> webhook::Body {
             event_type: event_type(about),
             resource_type: "incident".to_owned(),
             occurred_at: occurred_at(message, about).to_iso_millis(),
-            agent: agent(about),
+            agent: agent(message, about),
             client: client(about),
             data: data(message, about),
         },
@@ -292,7 +293,10 @@ fn incident_data(about: &AboutIncident) -> webhook::Data {
             .priority
             .map(|priority| unnamed_reference(base, "priority", "priorities", &priority.to_string())),
         urgency: incident.urgency.as_str().to_owned(),
-        conference_bridge: None,
+        conference_bridge: incident.conference_bridge.as_ref().map(|bridge| ConferenceBridge {
+            conference_number: bridge.number.as_deref().map(str::to_owned),
+            conference_url: bridge.url.as_deref().map(str::to_owned),
+        }),
         resolve_reason: None,
         incident_type: webhook::IncidentType { name: "incident_default".to_owned() },
         body: incident_body(about),
@@ -308,12 +312,15 @@ fn assignees(about: &AboutIncident, base: Option<&str>) -> Vec<webhook::Referenc
     about.assignees.iter().take(ASSIGNEES_MAX).map(user).collect()
 }
 
-fn agent(about: &AboutIncident) -> Option<webhook::Reference> {
+fn agent(message: &Message, about: &AboutIncident) -> Option<webhook::Reference> {
     let base = base(about);
     let (agent, name) = match &about.entry {
         Some(about) => (about.entry.agent, about.agent_name.as_ref()),
         None => {
-            let agent = about.incident.status_changed_by;
+            let request = about.incident.responders.iter().find(|responder| {
+                about.purpose == Purpose::Responder && Some(responder.user) == message.to.recipient.user()
+            });
+            let agent = request.map_or(about.incident.status_changed_by, |responder| responder.requested_by);
             let assignee = about.assignees.iter().find(|(user, _)| Agent::User(*user) == agent);
             (agent, assignee.map(|(_, name)| name))
         }

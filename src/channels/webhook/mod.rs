@@ -68,7 +68,7 @@ impl Transport for Webhook {
             let body = match message.about() {
                 [] => event::json(&event::ping(message)),
                 [about] => event::body(message, about),
-                _ => return permanent("a webhook carries exactly one incident, this message several"),
+                _ => return permanent("a webhook can carry only one incident, but this message has several"),
             };
             let signature = message.to.secret.as_ref().map(|secret| signature::sign(secret, &body));
             let complete = |request: reqwest::RequestBuilder| {

@@ -14,7 +14,7 @@ use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
-  $ pd api GET /users/me
+  $ pd api /users/me
   $ pd api GET /incidents -f statuses[]=triggered --paginate -o jsonl
   $ pd api POST /services --input service.json
   $ pd api GET /services --paginate --jq '.[].name'
@@ -25,20 +25,20 @@ const ITEMS_MAX: usize = 10_000;
 
 /// Make an API request
 ///
-/// Fields go into the query of GET and DELETE, and into the JSON body of other methods.
+/// Fields are sent as query parameters for GET and DELETE, and in the JSON body for other methods.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// HTTP method: GET, POST, PUT, DELETE, …
-    #[arg(value_name = "METHOD", value_parser = method)]
-    method: Method,
+    /// HTTP method: GET, POST, PUT, DELETE, …; a path alone is a GET request
+    #[arg(value_name = "METHOD", value_parser = method_or_path)]
+    method: MethodOrPath,
     /// API path, such as /incidents
     #[arg(value_name = "PATH")]
-    path: String,
-    /// Text field: KEY=VALUE, or KEY[KEY]=VALUE if nested; may be given several times
+    path: Option<String>,
+    /// Add a string field as KEY=VALUE, or KEY[KEY]=VALUE to nest it (repeatable)
     #[arg(short, long, value_name = "FIELD", value_parser = field)]
     field: Vec<(String, String)>,
-    /// JSON field: KEY=5, KEY=true, KEY=[1,2]; may be given several times
+    /// Add a JSON field, such as KEY=5, KEY=true or KEY=[1,2] (repeatable)
     #[arg(short = 'F', long, value_name = "FIELD", value_parser = typed_field)]
     typed_field: Vec<(String, Value)>,
     /// Send this file as the body; `-` reads standard input
@@ -49,13 +49,35 @@ pub(crate) struct Args {
     paginate: bool,
 }
 
+#[derive(Clone, Debug)]
+enum MethodOrPath {
+    Method(Method),
+    Path(String),
+}
+
+impl Args {
+    fn method_and_path(&self) -> Result<(Method, &str), CliError> {
+        let example = "pass a method and a path, as in `pd api POST /services`";
+        match (&self.method, &self.path) {
+            (MethodOrPath::Method(method), Some(path)) => Ok((method.clone(), path)),
+            (MethodOrPath::Path(path), None) if self.input.is_none() => Ok((Method::GET, path)),
+            (MethodOrPath::Path(_), None) => Err(CliError::usage("--input requires a method", example)),
+            (MethodOrPath::Path(_), Some(_)) => Err(CliError::usage("the method must come first", example)),
+            (MethodOrPath::Method(_), None) => Err(CliError::usage(
+                "the path is missing",
+                "pass one that starts with a slash, as in `pd api /users`",
+            )),
+        }
+    }
+}
+
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let (method, path) = args.method_and_path()?;
     let client = session.client().await?;
-    let path = if args.path.starts_with('/') { args.path.clone() } else { format!("/{}", args.path) };
-    let mut request = Request::get(path);
-    request.repeatable = matches!(args.method, Method::GET | Method::HEAD | Method::PUT | Method::DELETE);
-    request.method = args.method.clone();
-    if matches!(args.method, Method::GET | Method::HEAD | Method::DELETE) {
+    let mut request = Request::get(if path.starts_with('/') { path.to_owned() } else { format!("/{path}") });
+    request.repeatable = matches!(method, Method::GET | Method::HEAD | Method::PUT | Method::DELETE);
+    request.method = method.clone();
+    if matches!(method, Method::GET | Method::HEAD | Method::DELETE) {
         request.query = args.field.clone();
         request.query.extend(args.typed_field.iter().map(|(key, value)| (key.clone(), value.to_string())));
     } else {
@@ -78,7 +100,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 
 async fn paginate(session: &mut Session, client: &Client, request: &Request) -> anyhow::Result<Exit> {
     if request.method != Method::GET {
-        anyhow::bail!(CliError::usage("--paginate works only with GET", "leave it out"));
+        anyhow::bail!(CliError::usage("--paginate only works with GET", "remove --paginate"));
     }
     // The field with the list is called like the last part of the path.
     let path = request.path.split('?').next().unwrap_or_default();
@@ -86,7 +108,7 @@ async fn paginate(session: &mut Session, client: &Client, request: &Request) -> 
     let listed = client.list_at::<IgnoredAny>(request, name, ITEMS_MAX).await?;
     print(session, &listed.items.into_iter().map(Typed::into_json).collect(), Format::Jsonl)?;
     if listed.more {
-        session.out.note(&format!("there are more than {ITEMS_MAX} items: add fields that select fewer"));
+        session.out.note(&format!("output is limited to {ITEMS_MAX} items; narrow the query with -f"));
     }
     Ok(Exit::Ok)
 }
@@ -100,8 +122,8 @@ fn print(session: &mut Session, value: &Value, lines: Format) -> anyhow::Result<
             session.out.list::<Value>("item", items, &[], now)
         }
         (Format::Csv | Format::Name, _) if plain => {
-            let hint = "use -o json, jsonl or yaml, --columns with fields, --jq or --template";
-            Err(CliError::usage("API responses have neither columns nor names", hint).into())
+            let hint = "use -o json, jsonl or yaml, --columns with field names, --jq or --template";
+            Err(CliError::usage("API responses cannot be printed with -o csv or -o name", hint).into())
         }
         // Responses have no columns.
         _ => session.out.object("answer", value, |_| pretty(value), now),
@@ -129,10 +151,10 @@ fn set_field(body: &mut Value, key: &str, value: Value) -> Result<(), String> {
     let mut at = body;
     for part in key.split('[').map(|part| part.trim_end_matches(']')) {
         let Value::Object(map) = at else {
-            return Err(format!("`{key}` is within a field that has a value"));
+            return Err(format!("cannot set `{key}`: its parent field already has a value"));
         };
         if part.is_empty() {
-            return Err(format!("`{key}` has an empty part"));
+            return Err(format!("`{key}` contains an empty field name"));
         }
         at = map.entry(part).or_insert_with(|| Value::Object(Map::new()));
     }
@@ -147,8 +169,13 @@ fn read(path: &std::path::Path) -> anyhow::Result<Value> {
     })
 }
 
-fn method(text: &str) -> Result<Method, String> {
-    text.to_uppercase().parse().map_err(|_| "expected GET, POST, PUT, PATCH or DELETE".to_owned())
+fn method_or_path(text: &str) -> Result<MethodOrPath, String> {
+    if text.contains('/') {
+        return Ok(MethodOrPath::Path(text.to_owned()));
+    }
+    let method =
+        text.to_uppercase().parse().map_err(|_| "expected GET, POST, PUT, PATCH or DELETE".to_owned());
+    method.map(MethodOrPath::Method)
 }
 
 fn field(text: &str) -> Result<(String, String), String> {
@@ -160,7 +187,7 @@ fn field(text: &str) -> Result<(String, String), String> {
 
 fn typed_field(text: &str) -> Result<(String, Value), String> {
     let (key, value) = field(text)?;
-    serde_json::from_str(&value).map(|value| (key, value)).map_err(|error| format!("not JSON: {error}"))
+    serde_json::from_str(&value).map(|value| (key, value)).map_err(|error| format!("invalid JSON: {error}"))
 }
 
 #[cfg(test)]

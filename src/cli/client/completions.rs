@@ -10,25 +10,25 @@ use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
-  For this shell and the next ones:
+  Enable completions for new shells:
   $ pd completions bash >> ~/.bashrc
   $ pd completions zsh >> ~/.zshrc
   $ pd completions fish > ~/.config/fish/completions/pd.fish
 
-  For a package, one file per shell:
+  Write one file per shell, for packaging:
   $ pd completions --dir completions";
 
 /// Generate shell completions
 ///
-/// They complete commands, options, and names from the server: incidents with their titles, services, users, schedules.
-/// If the server does not answer quickly, its last answer is used.
+/// Completes commands and options, as well as incidents, services, users and schedules from the server. If the server
+/// is slow to respond, cached results are used.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
     /// Shell to print completions for
     #[arg(value_name = "SHELL", required_unless_present = "dir", conflicts_with = "dir")]
     shell: Option<Shell>,
-    /// Write the completions of all shells to this directory
+    /// Write completions for all shells to this directory
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 }

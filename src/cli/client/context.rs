@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use url::Url;
 
+use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
@@ -32,7 +33,7 @@ enum Command {
 
 /// Show the current context
 ///
-/// With -o json its token is shown, too.
+/// With -o json, the output includes the token.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd context show\n  $ pd context show prod -o json")]
 struct Show {
@@ -50,7 +51,7 @@ struct List {}
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd context use prod")]
 struct Use {
-    /// Name of the context
+    /// Context name
     #[arg(value_name = "NAME")]
     name: String,
     #[command(flatten)]
@@ -66,22 +67,22 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = ADD_EXAMPLES)]
 struct Add {
-    /// Name of the context
+    /// Context name
     #[arg(value_name = "NAME", value_parser = name)]
     name: String,
-    /// Command that prints the token whenever the context is used
+    /// Command to run to get the token each time the context is used
     #[arg(long, value_name = "COMMAND", conflicts_with = "token_file")]
     token_command: Option<String>,
-    /// Default routing key of events
+    /// Default routing key for events
     #[arg(long, value_name = "KEY")]
     routing_key: Option<String>,
-    /// With an account token of PagerDuty: send requests as this user
+    /// User to send requests as, when using a PagerDuty account token
     #[arg(long, value_name = "EMAIL", value_parser = contexts::from)]
     from: Option<String>,
     /// Make it the current context
     #[arg(long = "use")]
     choose: bool,
-    /// Replace a context of the same name
+    /// Overwrite an existing context with the same name
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -104,13 +105,15 @@ struct Rename {
 
 /// Remove a context
 ///
-/// Deletes its address, token and routing key from this machine.
+/// Deletes its URL, token and routing key from this machine.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd context remove laptop")]
 struct Remove {
-    /// Name of the context
+    /// Context name
     #[arg(value_name = "NAME")]
     name: String,
+    #[command(flatten)]
+    confirmation: Confirmation,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -131,7 +134,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
                 return Ok(exit);
             }
             contexts.set_current(&args.name)?;
-            session.out.note(&format!("{} is the current context", escape(&args.name)));
+            session.out.note(&format!("switched to context {}", escape(&args.name)));
             Ok(Exit::Ok)
         }
         Command::Add(args) => add(session, args),
@@ -183,7 +186,10 @@ fn describe(target: &Target) -> String {
     // Others may see the screen: a few characters are enough to tell tokens apart.
     let hint = |secret: &Option<Secret>| match secret {
         Some(secret) => {
-            format!("{}… (-o json shows it)", escape(&secret.reveal().chars().take(4).collect::<String>()))
+            format!(
+                "{}… (use -o json to reveal)",
+                escape(&secret.reveal().chars().take(4).collect::<String>())
+            )
         }
         None => "none".to_owned(),
     };
@@ -240,7 +246,7 @@ fn list(session: &mut Session) -> anyhow::Result<Exit> {
         .collect();
     session.out.list("context", &items, &COLUMNS, session.now())?;
     if items.is_empty() {
-        session.out.note("no contexts: `pd context add NAME --url URL --token-file FILE`");
+        session.out.note("no contexts; add one with `pd context add NAME --url URL --token-file FILE`");
     }
     Ok(Exit::Ok)
 }
@@ -253,7 +259,7 @@ fn print_dry_run(session: &mut Session, dry: DryRun, name: &str, what: &str) -> 
 fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
     let urls: Vec<Url> = session.explicit_target()?.1;
     if urls.is_empty() {
-        anyhow::bail!(CliError::usage("a context needs an address", "give --url URL"));
+        anyhow::bail!(CliError::usage("a context requires a server URL", "pass --url URL"));
     }
     let token = match (args.token_command, session.global.token_file.clone()) {
         (Some(command), _) => Some(TokenSource::Command(command)),
@@ -286,7 +292,7 @@ fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
     }
     session.out.note(&format!("added {} to {}", escape(&args.name), path.display()));
     if contexts.current() != Some(&args.name) {
-        session.out.note(&format!("`pd context use {}` makes it the current context", escape(&args.name)));
+        session.out.note(&format!("run `pd context use {}` to switch to it", escape(&args.name)));
     }
     Ok(Exit::Ok)
 }
@@ -298,15 +304,16 @@ fn remove(session: &mut Session, args: &Remove) -> anyhow::Result<Exit> {
     if let Some(exit) = print_dry_run(session, args.dry, name, &format!("remove {name}"))? {
         return Ok(exit);
     }
+    args.confirmation.ask(session, &format!("remove context {}", escape(name)))?;
     let current = contexts.current() == Some(name);
     contexts.remove(name)?;
     session.out.note(&format!("removed {}", escape(name)));
     match contexts.current() {
         Some(other) if current => {
-            session.out.note(&format!("{} is the current context: it is the only one", escape(other)));
+            session.out.note(&format!("switched to {}, the only remaining context", escape(other)));
         }
         None if contexts.all().next().is_some() => {
-            session.out.note("there is no current context: `pd context use NAME` selects one");
+            session.out.note("no context is selected; run `pd context use NAME` to select one");
         }
         _ => {}
     }
@@ -316,7 +323,7 @@ fn remove(session: &mut Session, args: &Remove) -> anyhow::Result<Exit> {
 fn read_token() -> anyhow::Result<Secret> {
     let secret = Secret::new(&read_stdin()?);
     if secret.reveal().is_empty() {
-        anyhow::bail!(CliError::usage("standard input has no token", "pipe it in"));
+        anyhow::bail!(CliError::usage("no token on standard input", "pipe the token to this command"));
     }
     Ok(secret)
 }

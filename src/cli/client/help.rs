@@ -26,111 +26,122 @@ pub(crate) struct Args {
 /// Environment variables; the manual page has them, too.
 pub(crate) const ENVIRONMENT: &str = "\
 Environment:
-  PD_CONTEXT, PD_URL, PD_OUTPUT, PD_COLOR, PD_TIMEOUT, PD_RETRY   as the options
-  PD_TOKEN                  the API token, instead of the context's
-  PD_ROUTING_KEY            routing key of events, instead of the context's
-  PD_FROM                   user for requests to PagerDuty: an e-mail address
-  PD_SERVER                 API of the server, if its address does not show it: `pagerduty` or `pd`
-  PD_CONFIG                 contexts file, instead of ~/.config/pd/config.toml
-  PD_PAGER, PAGER           pager for long texts [default: less -FIRX]; `cat` or empty: none
-  PD_NO_COLOR, NO_COLOR     disable colour
-  TZ                        time zone of input and output, such as Europe/Berlin
+  PD_CONTEXT, PD_URL, PD_OUTPUT, PD_COLOR, PD_TIMEOUT, PD_RETRY   same as the corresponding options
+  PD_TOKEN                  API token; overrides the context
+  PD_ROUTING_KEY            routing key for events; overrides the context
+  PD_FROM                   email address of the user to act as in requests to PagerDuty
+  PD_SERVER                 server type, if it cannot be inferred from the URL: `pagerduty` or `pd`
+  PD_CONFIG                 path to the contexts file [default: ~/.config/pd/config.toml]
+  PD_PAGER, PAGER           pager for long output [default: less -FIRX]; `cat` or an empty value disables it
+  PD_NO_COLOR, NO_COLOR     disable color
+  TZ                        time zone for input and output, such as Europe/Berlin
   PD_NO_BACKGROUND          do not send queued events in the background
   BROWSER                   browser for `pd open`
-  HTTPS_PROXY, SSL_CERT_FILE  as usual";
+  HTTPS_PROXY, SSL_CERT_FILE  standard proxy and CA certificate settings";
 
 /// Exit codes; the manual page has them, too.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
-  0 ok   1 failed   2 usage   3 unchanged (only with --error-unchanged)   4 token not accepted   5 not found
-  6 server unreachable or too slow, or timed out (pd wait)   7 partly done   8 spooled, not yet accepted
-  9 problems found (pd check)   65 mail refused   75 mail deferred (pd ingest mail)   130 interrupted";
+  0 ok   1 failed   2 usage   3 unchanged (only with --error-unchanged)   4 authentication failed   5 not found
+  6 server unreachable or too slow, or timed out (pd wait)   7 partial success
+  8 spooled, not yet accepted   9 problems found (pd check)
+  65 email rejected   75 email deferred (pd ingest mail)   130 interrupted";
 
 const FORMATTING: &str = "\
--o sets the output format of lists and objects:
+-o sets the output format for lists and objects:
 
-  table   columns fitted to the terminal, or text (default)
-  wide    more columns
-  json    PagerDuty's objects as the API gives them; a list is one array
-  jsonl   the same, each object on one line
-  yaml    the same as YAML
-  csv     all columns, separated by commas
-  name    the kind and the id: incident/Q1A2B3C4D5E6F7
+  table   a table fitted to the terminal, or plain text (default)
+  wide    a table with additional columns
+  json    PagerDuty-compatible objects, as returned by the API; a list is a single array
+  jsonl   JSON, one object per line
+  yaml    the same objects as YAML
+  csv     all columns, comma-separated
+  name    type and ID: incident/Q1A2B3C4D5E6F7
 
-Piped tables have no header and no colour, tabs between the columns, exact local times, and nothing is cut.
--q prints ids only; commands about incidents read them with `-`:
+When piped, tables are tab-separated, with absolute local times and no header, color or truncation.
+-q prints only IDs. Incident commands read IDs from standard input when you pass `-`:
 
   $ pd list --status triggered -q | pd ack -
 
---columns selects columns by name, in this order, including those of -o wide. An unknown name lists them:
+--columns selects and orders columns by name, including the ones from -o wide. An unknown name lists the choices:
 
   $ pd list --columns number,title,changed
   $ pd list --columns help
 
---sort sorts by a column, --sort -COLUMN in reverse; times and numbers sort as such, and empty cells come last.
---filter COLUMN=TEXT prints rows whose column contains this text. --no-header omits the header.
+--sort COLUMN sorts by a column, and --sort -COLUMN reverses the order. Times and numbers sort by value, and empty
+cells come last. --filter COLUMN=TEXT keeps the rows where COLUMN contains TEXT. --no-header omits the header.
 
-json, jsonl, yaml, --jq and --template are exact in a pipe or a file. On a terminal, control characters are escaped.
-In CSV, a cell that would start a formula in a spreadsheet, such as =1+2, gets a ' before it; numbers do not.
-For a program, --csv-exact leaves every cell as it is, except on a terminal.
+Output from json, jsonl, yaml, --jq and --template is written verbatim to pipes and files. On a terminal, control
+characters are escaped. In CSV, cells that a spreadsheet would treat as formulas, such as =1+2, get a leading
+apostrophe, unless they are numbers. Use --csv-exact to turn this off for pipes and files.
 
   $ pd list --all -o csv > incidents.csv
 
---jq runs a jq filter on the output of -o json, which is one array for a list. Strings are printed without quotes,
-anything else as JSON. A filter may run for 10 seconds.
+--jq applies a jq filter to the output of -o json. Strings are printed without quotes, and everything else as JSON.
+Filters time out after 10 seconds.
 
   $ pd list --jq '.[] | select(.urgency == \"high\") | .title'
   $ pd list --jq 'group_by(.service.summary)[] | [.[0].service.summary, length] | @tsv'
 
---template fills a Jinja template with the same data: a list is `items`, an object's fields have their names.
+--template renders a Jinja template with the same data. A list is available as `items`, and an object's fields by name.
 
   $ pd list --template '{% for it in items %}{{ it.title | truncate(40) }}, {{ it.created_at | timeago }}
   {% endfor %}'
   $ pd show 12 --template '{{ title | color(\"red+bold\") }} on {{ service.summary }}'
 
-Beside the usual filters there are timeago, timefmt('%H:%M') (in UTC), color('green'), truncate(20) and json.
-An error under -o json is an object, too: {\"error\": {\"code\": …, \"exit\": …, \"message\": …, \"hint\": …}}.";
+Besides the built-in filters, you can use timeago, timefmt('%H:%M') (in UTC), color('green'), truncate(20) and json.
+With -o json, errors are JSON as well: {\"error\": {\"code\": …, \"exit\": …, \"message\": …, \"hint\": …}}.";
 
 const NAMES: &str = "\
-Name an incident by its number (12 or #12), its id (Q1A2B3C4D5E6F7), the beginning of the id (Q1A2) if it is unique
-among the open and the latest 1,000 incidents, or its dedup key. `-` reads such names from standard input, one a line;
-the output of -o name works, too.
+Refer to an incident by its number (12 or #12), ID (Q1A2B3C4D5E6F7), dedup key or ID prefix (Q1A2). A prefix must
+be unique among the open incidents and the 1,000 most recent ones. Pass `-` to read incidents from standard input,
+one per line; the output of -o name is also accepted. Commands that take several incidents also take ranges and lists
+of numbers (4-15, or 4,7,9), unless an incident has that dedup key.
 
-Name services, users, schedules, escalation policies, teams, priorities, heartbeats and calendars by id, name or e-mail
-address, ignoring case; the beginning of one of these or a part of the name is enough if it is unique. Otherwise an
-error lists the matches. The user `me` is the token's. Deleting without a confirmation needs the complete name.";
+Refer to services, users, schedules, escalation policies, teams, priorities, heartbeats and calendars by ID, name or
+email address, ignoring case. A unique prefix of any of these, or a unique part of the name, is enough. If it is
+ambiguous, the error lists the matches. `me` is the user who owns the token. Deleting without a confirmation prompt
+requires the full name. Options that take several names accept a comma-separated list.";
 
 const TIMES: &str = "\
 Options that take a time, such as --start, --at, --since and --until, accept:
 
-  now, 3h, in 3h, 3h ago        a duration from now: ahead for a start, back for a search
-  20:00, 8pm, monday 9:00       the next such time; for a search, the last one
+  now, 3h, in 3h, 3h ago        relative to now: in the future for a start time, in the past for a search
+  20:00, 8pm, monday 9:00       the next occurrence, or the previous one for a search
   tonight (20:00), today 18:00, tomorrow 9:00, yesterday, 24 dec 18:00
   2027-01-05, 2027-01-05 22:00, 5.1.2027, 2027-01-05T21:00:00Z, 2027-01-05 22:00 Europe/Berlin
 
-An end is the first such time after the start: --start 'friday 22:00' --end 2:00. A date alone means its beginning.
+An end time is the first occurrence after the start: --start 'friday 22:00' --end 2:00. A date without a time means
+the start of that day.
 
-A time without a zone is in your time zone (TZ), or in the schedule's if one is named; --zone sets another. The result
-shows the complete time. Ambiguous times, such as 01/02/2027, are refused, and so are times that the clocks skip.
+pd shifts, pd away and pd cover ask take a day or a range: friday, next week, jan 4-8, 'dec 28..jan 3', wed 2pm-6pm.
+The last day is included.
 
-Options that take a duration, such as --for, accept 90m, 1h30m, 2 days or 1 week; a day has 24 hours.";
+Times without a zone use your time zone (TZ). pd override and pd schedule use the schedule's; pd away and pd cover
+use the one in the user's profile. If your zone and the schedule's differ, a command that changes shifts shows both,
+and on a terminal asks which you mean. Use --zone to choose in advance. Ambiguous times, such as 01/02/2027, are
+rejected, as are times skipped by a daylight saving change.
+
+Options that take a duration, such as --for, accept 90m, 1h30m, 2 days or 1 week. A day is always 24 hours.";
 
 const PAGERDUTY: &str = "\
-`pd` has PagerDuty's API, so this program works with PagerDuty itself, too:
+pd implements the PagerDuty API, so the CLI also works with PagerDuty itself:
 
   $ pd context add vendor --url https://api.pagerduty.com --token-file FILE --from ann@example.org
   $ pd list --context vendor
 
-With an account token, PagerDuty requires the user who makes a change: `from` in the context, or PD_FROM. A user's own
-token needs neither.
+With an account token, PagerDuty needs to know which user is making a change. Set `from` in the context, or PD_FROM.
+This is not necessary with a user token.
 
-These work there: list, show, log, ack, resolve, unack, snooze, assign, escalate --level, merge, urgency, priority,
-note, responder add, update, oncall, schedule list and show, override, service, user, policy, team, api, open.
+Commands that work with PagerDuty: list, show, log, ack, resolve, unack, snooze, assign, escalate --level, merge,
+urgency, priority, note, responder add, update, oncall, schedule list and show, override, service, user, policy, team,
+api, open.
 
-Additions of `pd` do not: undo, explain, check, simulate, status, apply, export, feed, calendar, heartbeat,
-drill, rule, route, link, key, maintenance end, and list --held. They report an error. Events go to
-events.pagerduty.com: `pd trigger --url https://events.pagerduty.com`. A request without an answer is repeated there only
-if that has no further effect.";
+Commands that require a pd server and otherwise fail: undo, explain, check, simulate, status, apply, export, feed,
+calendar, heartbeat, drill, rule, route, link, key, maintenance end, list --held.
+
+Send events to events.pagerduty.com: `pd trigger --url https://events.pagerduty.com`. If PagerDuty does not respond,
+only idempotent requests are retried.";
 
 type Topic = (&'static str, fn() -> String);
 
@@ -156,10 +167,14 @@ fn long_about() -> String {
 
 fn community_cli() -> String {
     format!(
-        "The commands of PagerDuty's community CLI (npm pagerduty-cli) work here, too:\n\n\
-         {}\nOptions of all of them: -j and --json, --csv, --output, -x, --columns, --sort, --filter, --no-header, \
-         -p (ids in or out),\n-b ALIAS for --context, --token, -F EMAIL. Column names differ: \
-         `--columns help` lists them.\n\nNot supported, and what to use instead:\n\n{}",
+        "pd also accepts the commands of the PagerDuty community CLI (npm pagerduty-cli):\n\n\
+         {}\n\
+         Common options: -j/--json, --csv, --output, -x, --columns, --sort, --filter, --no-header, -p \
+         (pipe IDs in or out),\n\
+         -b ALIAS for --context, --token, -F EMAIL. Column names differ; use `--columns help` to list \
+         them.\n\n\
+         Unsupported commands and their alternatives:\n\n\
+         {}",
         pagerduty_cli::table(),
         pagerduty_cli::unsupported_table(),
     )
@@ -181,8 +196,9 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             known.extend(topics());
             let near = nearest(part, known).map(|near| format!("did you mean `{near}`? "));
             let near = near.unwrap_or_default();
-            let hint = format!("{near}topics are {}; `pd --help` lists the commands", topics().join(", "));
-            let message = format!("there is no help for `{}`", crate::output::escape(part));
+            let hint =
+                format!("{near}available topics: {}; run `pd --help` to list commands", topics().join(", "));
+            let message = format!("unknown command or help topic `{}`", crate::output::escape(part));
             return Err(CliError::usage(message, hint).into());
         };
         command = found.clone();

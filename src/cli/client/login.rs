@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
-use http::Method;
 use pd_client::contexts::{self, Context, TokenSource};
-use pd_client::{Client, Request, Secret, Target, Timeouts};
+use pd_client::{Client, Secret, Target, Timeouts};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::sign_in::{self as wire, TerminalLogin, TerminalRequest};
+use pd_wire::rest::sign_in::{TerminalLogin, TerminalRequest};
 use serde_json::json;
 use url::Url;
 
@@ -28,20 +28,20 @@ Examples:
   $ pd login https://pd.example.com
   $ pd login pd.example.com --name work --no-browser
 
-  Without a browser, by the link of an invitation or a code:
+  Without a browser, using an invitation or sign-in link:
   $ pd login https://pd.example.com/login/link/kbaw4tr";
 
-/// Sign this terminal in to a server
+/// Sign in to a server
 ///
-/// Shows a code, which you confirm in a browser on any device. The token goes into a context, which becomes the current one.
-/// It works until `pd logout`, or until it has not been used for 90 days.
+/// Displays a code for you to confirm in a browser on any device, then saves the token in a context and switches to it.
+/// The token is valid until you run `pd logout`, or until it goes unused for 90 days.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Login {
-    /// Address of the server [default: that of the current context]
+    /// Server URL [default: the current context's URL]
     #[arg(value_name = "URL")]
     server: Option<String>,
-    /// Name of the context [default: the one with this address, or its host]
+    /// Context name [default: the existing context for this URL, or the hostname]
     #[arg(long, value_name = "NEW", value_parser = super::context::name)]
     name: Option<String>,
     /// Do not open a browser
@@ -49,7 +49,7 @@ pub(crate) struct Login {
     no_browser: bool,
 }
 
-/// End this terminal's session
+/// Sign out and revoke the current session
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd logout\n  $ pd logout --context work")]
 pub(crate) struct Logout {
@@ -69,7 +69,7 @@ pub(crate) async fn login(session: &mut Session, args: Login) -> anyhow::Result<
             let url = if server.contains("://") { server.to_owned() } else { format!("https://{server}") };
             vec![
                 contexts::url(&url)
-                    .map_err(|hint| CliError::usage(format!("`{}` is no address", escape(server)), hint))?,
+                    .map_err(|hint| CliError::usage(format!("invalid URL `{}`", escape(server)), hint))?,
             ]
         }
         None => session.target()?.urls,
@@ -111,8 +111,8 @@ fn choose_context(session: &mut Session, urls: Vec<Url>, name: Option<String>) -
     match contexts.get(&name) {
         Ok(known) if is_its(&known) => Ok(known.clone()),
         Ok(_) => Err(CliError::usage(
-            format!("the context {name} is of another server"),
-            "give another name with --name",
+            format!("context {name} already points to a different server"),
+            "choose a different name with --name",
         )
         .into()),
         Err(_) => Ok(Context {
@@ -137,15 +137,21 @@ async fn wait_for_token(
 ) -> anyhow::Result<(String, String)> {
     let secret = HEXLOWER.encode(&[session.ids().key(), session.ids().key()].concat());
     let label = format!("a terminal on {}", rustix::system::uname().nodename().to_string_lossy());
-    let request =
-        Request::command(Method::POST, "/login/token", json!(One(TerminalRequest { secret, link, label })));
-    let (request, began, mut is_shown) =
-        (Request { with_token: false, repeatable: true, ..request }, session.clock().monotonic(), false);
+    let request = endpoints::POLL_CLI_LOGIN.send(One(TerminalRequest { secret, link, label }));
+    let single_attempt = client.with_timeouts(Timeouts { total: Duration::ZERO, ..client.patience() });
+    let (began, mut is_shown) = (session.clock().monotonic(), false);
     while session.clock().monotonic().saturating_sub(began) < WAIT_MAX {
-        let answer = client.send(&request).await.map_err(|error| match error {
+        let answer = match single_attempt.call(&request).await {
+            // Waiting does not fix a TLS problem.
+            Err(error) if error.is_unavailable() && !matches!(error, pd_client::Error::Untrusted { .. }) => {
+                client.call(&request).await
+            }
+            answer => answer,
+        };
+        let answer = answer.map_err(|error| match error {
             pd_client::Error::NotFound { .. } => CliError::refused(
-                "this server has no sign-in",
-                "update it, or use a token: `pd context add --help`",
+                "this server does not support `pd login`",
+                "upgrade the server, or use an API token (see `pd context add --help`)",
             )
             .into(),
             other => anyhow::Error::from(other),
@@ -170,27 +176,27 @@ async fn wait_for_token(
         }
         session.clock().sleep(POLL_INTERVAL).await;
     }
-    Err(CliError::timed_out("nobody has confirmed the code within 15 minutes").into())
+    Err(CliError::timed_out("the code was not confirmed within 15 minutes").into())
 }
 
 pub(crate) async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let own = match client.all::<wire::Session>(&Request::get("/sessions")).await {
+    let own = match client.all(&endpoints::LIST_SESSIONS.call()).await {
         // It has ended already.
         Err(pd_client::Error::Auth { .. }) => None,
         all => Some(all?.into_iter().find(|it| it.current).ok_or_else(|| {
             CliError::refused(
-                "this token is not from `pd login`",
-                "`pd key delete` revokes it, and `pd context remove` forgets it",
+                "this token was not issued by `pd login`",
+                "use `pd key delete` to revoke it, or `pd context remove` to remove it from this machine",
             )
         })?),
     };
     let object = json!({"id": own.as_ref().map(|it| &it.id)});
-    if let Some(exit) = args.dry.report(session, "session", &object, "end this terminal's session")? {
+    if let Some(exit) = args.dry.report(session, "session", &object, "revoke the current session")? {
         return Ok(exit);
     }
     if let Some(own) = own {
-        client.send(&Request::command(Method::DELETE, format!("/sessions/{}", own.id), json!({}))).await?;
+        client.call(&endpoints::DELETE_SESSION.call_at(&own.id)).await?;
     }
     // A token from elsewhere is not the context's.
     if let Some(name) =
@@ -202,7 +208,7 @@ pub(crate) async fn logout(session: &mut Session, args: Logout) -> anyhow::Resul
     session.out.object(
         "session",
         &object,
-        |_| "signed out; `pd login` signs in again".to_owned(),
+        |_| "signed out; run `pd login` to sign in again".to_owned(),
         session.now(),
     )?;
     Ok(Exit::Ok)

@@ -14,12 +14,12 @@ use crate::suggestions;
 
 const EXAMPLES: &str = "\
 Examples:
-  Show one:
+  Show a page:
   $ pd man trigger
   $ pd man pd.toml
   $ pd man concepts
 
-  Write all to a directory:
+  Write all pages to a directory:
   $ pd man --dir man";
 
 /// Pages about topics instead of commands: name, file and text.
@@ -64,8 +64,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         command = command.find_subcommand(part).ok_or_else(|| {
             let near =
                 suggestions::nearest_command(command, part).map(|near| format!("did you mean `{near}`? "));
-            let hint = format!("{}`pd --help` lists them all", near.unwrap_or_default());
-            CliError::usage(format!("there is no command `{name} {part}`"), hint)
+            let hint = format!("{}run `pd --help` to list commands", near.unwrap_or_default());
+            CliError::usage(format!("unknown command `{name} {part}`"), hint)
         })?;
         name = format!("{name}-{}", command.get_name());
     }
@@ -119,9 +119,9 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
-    /// The keys in the table of `docs/configuration.md`, each with its table in the file: `("[watch]", "late")`.
+    /// The keys in the table of `docs/reference/configuration.md`, each with its table in the file: `("[watch]", "late")`.
     fn readme_keys() -> Vec<(String, String)> {
-        let readme = include_str!("../../../docs/configuration.md");
+        let readme = include_str!("../../../docs/reference/configuration.md");
         let rows = readme.lines().skip_while(|line| *line != "| key | default | meaning |").skip(2);
         let mut keys = Vec::new();
         for row in rows.take_while(|line| line.starts_with('|')) {
@@ -150,7 +150,7 @@ mod tests {
             parts.next().unwrap_or_else(|| panic!("no section {title}")).to_owned()
         };
         let keys = readme_keys();
-        assert!(keys.len() > 40, "the table of docs/configuration.md was not found: {keys:?}");
+        assert!(keys.len() > 40, "the table of docs/reference/configuration.md was not found: {keys:?}");
         for (table, key) in keys {
             let title = if table.is_empty() { "SERVER: TOP LEVEL" } else { &table };
             assert!(section(title).contains(&format!("\\fB{key}\\fR \\fI=")), "{table} {key}");

@@ -7,14 +7,15 @@ use super::help;
 /// The groups: a heading, and the commands for daily use, which have a line each in `pd --help`. A group begins with
 /// the first of them, and has all commands up to the next group, in the order of the definition.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Incidents", &["trigger", "list", "show", "watch", "ack", "resolve", "snooze", "undo", "note", "tui"]),
-    ("On-call", &["oncall", "schedule", "override"]),
-    ("Services and events", &["service", "rule", "maintenance"]),
-    ("Configuration", &["apply"]),
-    ("Server", &["serve", "status", "doctor", "demo"]),
+    ("Get started", &["demo", "setup", "login", "import"]),
+    (INCIDENTS, &["trigger", "list", "show", "ack", "resolve", "snooze", "note", "page", "me", "tui"]),
+    ("On-call", &["oncall", "schedule"]),
+    ("Services and configuration", &["service", "apply"]),
+    ("Server", &["serve", "status"]),
     ("Client", &["context"]),
 ];
 
+const INCIDENTS: &str = "Incidents";
 const WIDTH: usize = 80;
 
 struct Group<'c> {
@@ -38,6 +39,15 @@ fn groups(root: &Command) -> Vec<Group<'_>> {
     groups
 }
 
+/// Whether `pd NAME` is a command about incidents.
+pub(crate) fn is_incident_command(root: &Command, name: &std::ffi::OsStr) -> bool {
+    let Some(command) = root.find_subcommand(name) else { return false };
+    let incidents = groups(root).into_iter().filter(|group| group.heading == INCIDENTS);
+    incidents
+        .flat_map(|group| [group.daily, group.others].concat())
+        .any(|known| known.get_name() == command.get_name())
+}
+
 /// The template of `pd --help`: it fits a screen.
 pub(crate) fn template(root: &Command) -> String {
     let (header, literal) = (root.get_styles().get_header(), root.get_styles().get_literal());
@@ -49,7 +59,8 @@ pub(crate) fn template(root: &Command) -> String {
         }
     }
     text + &format!(
-        "\n`{literal}pd COMMAND --help{literal:#}` shows options and examples. Topics of `{literal}pd help{literal:#}`:\n{}",
+        "\nRun `{literal}pd COMMAND --help{literal:#}` for options and examples, or `{literal}pd help \
+         TOPIC{literal:#}` for:\n{}",
         wrap(&help::topics().join(", "))
     )
 }

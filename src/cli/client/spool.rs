@@ -4,14 +4,16 @@ pub(crate) mod retry;
 
 use std::time::Duration;
 
-use pd_client::spool::{self, SpooledEvent};
+use pd_base::time::Timestamp;
+use pd_client::spool::{self, Spool, SpooledEvent};
 use pd_wire::tolerant;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::confirmation::Confirmation;
 use crate::error::{CliError, Exit};
 use crate::incidents::view::count_of;
-use crate::output::{Cell, Column, column, shrinking, wide};
+use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
 
 /// Manage queued events
@@ -24,8 +26,10 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     List(List),
+    Show(Show),
     Flush(Flush),
     Retry(retry::Retry),
+    #[command(aliases = ["delete", "remove"])]
     Drop(Drop),
 }
 
@@ -41,6 +45,15 @@ impl Args {
 #[command(after_long_help = "Examples:\n  $ pd spool list\n  $ pd spool list -o json")]
 struct List {}
 
+/// Show a queued or rejected event
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd spool show 0198c0ffee0072d3 -o json")]
+struct Show {
+    /// Event ID, as printed by `pd spool list -q`
+    #[arg(value_name = "ID")]
+    id: String,
+}
+
 /// Send queued events in order
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd spool flush\n  $ pd spool flush --stale")]
@@ -55,20 +68,23 @@ struct Flush {
 #[command(after_long_help = "Examples:\n  $ pd spool drop --rejected\n  $ pd spool drop --all")]
 #[command(group = clap::ArgGroup::new("which").required(true))]
 struct Drop {
-    /// Ids, as `pd spool list -q` prints them
+    /// Event IDs, as printed by `pd spool list -q`
     #[arg(value_name = "ID", group = "which")]
     ids: Vec<String>,
-    /// All rejected events
+    /// Drop all rejected events
     #[arg(long, group = "which")]
     rejected: bool,
-    /// All events
+    /// Drop all events
     #[arg(long, group = "which")]
     all: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         None | Some(Command::List(_)) => list(session),
+        Some(Command::Show(args)) => show(session, &args.id),
         Some(Command::Flush(args)) => flush(session, args.stale).await,
         Some(Command::Retry(_)) => retry::run(session).await,
         Some(Command::Drop(args)) => drop_events(session, args).await,
@@ -136,9 +152,7 @@ fn describe_event(row: &Row) -> String {
     }
 }
 
-fn list(session: &mut Session) -> anyhow::Result<Exit> {
-    let spool = session.spool()?;
-    let now = session.now();
+fn rows(spool: &Spool, now: Timestamp) -> anyhow::Result<Vec<Row>> {
     let item = |file: SpooledEvent, rejected: bool| match file.entry {
         Ok(entry) => {
             let state = match (rejected, entry.is_stale(now)) {
@@ -155,10 +169,28 @@ fn list(session: &mut Session) -> anyhow::Result<Exit> {
     };
     let waiting = spool.list()?.into_iter().map(|file| item(file, false));
     let rejected = spool.rejected()?.into_iter().map(|file| item(file, true));
-    let items: Vec<_> = waiting.chain(rejected).collect();
+    Ok(waiting.chain(rejected).collect())
+}
+
+fn show(session: &mut Session, id: &str) -> anyhow::Result<Exit> {
+    let id = id.strip_prefix("event/").unwrap_or(id);
+    let row =
+        rows(&session.spool()?, session.now())?.into_iter().find(|row| row.id == id).ok_or_else(|| {
+            CliError::not_found(
+                format!("event {} not found", escape(id)),
+                "run `pd spool list -q` to list event IDs",
+            )
+        })?;
+    session.show_row("event", &row, &COLUMNS)
+}
+
+fn list(session: &mut Session) -> anyhow::Result<Exit> {
+    let spool = session.spool()?;
+    let now = session.now();
+    let items = rows(&spool, now)?;
     session.out.list("event", &items, &COLUMNS, now)?;
     if items.is_empty() && session.out.is_text() {
-        session.out.note("nothing waits");
+        session.out.note("no queued events");
     }
     if session.out.is_text()
         && let Some(told) = retry::describe_progress(session, &spool)
@@ -175,13 +207,15 @@ async fn flush(session: &mut Session, stale: bool) -> anyhow::Result<Exit> {
     session.report_flushed(&flushed);
     if flushed.other_servers > 0 {
         let events = count_of(flushed.other_servers, "event");
-        session.out.note(&format!("{events} for other servers: `pd spool flush --context NAME` sends them"));
+        session.out.note(&format!(
+            "skipped {events} for other servers; run `pd spool flush --context NAME` to send them"
+        ));
     }
     if flushed.busy {
         return Err(spool::Error::Busy.into());
     }
     if let Some(error) = flushed.error {
-        let context = format!("{} still wait", count_of(flushed.remaining, "event"));
+        let context = format!("{} still queued", count_of(flushed.remaining, "event"));
         return Err(anyhow::Error::from(error).context(context));
     }
     if flushed.sent == 0 && flushed.rejected.is_empty() {
@@ -198,6 +232,17 @@ async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> 
         (false, true) => rejected.collect(),
         (false, false) => args.ids,
     };
+    let ids: Vec<&str> = ids.iter().map(|id| id.strip_prefix("event/").unwrap_or(id)).collect();
+    // An id becomes part of a path.
+    if let Some(id) = ids.iter().find(|id| !id.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')) {
+        anyhow::bail!(CliError::usage(
+            format!("invalid event ID `{id}`"),
+            "run `pd spool list -q` to list event IDs"
+        ));
+    }
+    if !ids.is_empty() {
+        args.confirmation.ask(session, &format!("drop {}", count_of(ids.len(), "event")))?;
+    }
     // No other process may be sending the events.
     let sender = session.lock_spool(&spool).await?;
     if sender.is_none() {
@@ -205,19 +250,14 @@ async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> 
     }
     let mut dropped = 0;
     for id in &ids {
-        let name = id.strip_prefix("event/").unwrap_or(id);
-        // An id becomes part of a path.
-        if !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') {
-            anyhow::bail!(CliError::usage(
-                format!("`{name}` is not an id"),
-                "`pd spool list -q` prints them"
-            ));
-        }
-        dropped += usize::from(spool.remove(name)?);
+        dropped += usize::from(spool.remove(id)?);
     }
     session.out.note(&format!("dropped {}", count_of(dropped, "event")));
     if dropped == 0 && !ids.is_empty() {
-        anyhow::bail!(CliError::not_found("nothing of this id waits", "`pd spool list` shows what does"));
+        anyhow::bail!(CliError::not_found(
+            "no matching event in the spool",
+            "run `pd spool list` to list queued events"
+        ));
     }
     Ok(Exit::Ok)
 }

@@ -7,9 +7,10 @@ use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use http::Method;
-use pd_client::{Client, Request, Timeouts};
+use pd_client::{Client, Timeouts};
 use pd_wire::configuration::{Apply, Configuration, Plan};
+use pd_wire::endpoint::Endpoint;
+use pd_wire::endpoints::{APPLY, APPLY_ON_CALL};
 use pd_wire::rest::envelope::One;
 
 use crate::error::{CliError, Exit};
@@ -17,25 +18,26 @@ use crate::incidents::view::count_of;
 use crate::session::Session;
 
 pub(crate) use files::Files;
-pub(crate) use plan::{describe as describe_plan, effect as describe_move};
+pub(crate) use plan::{describe as describe_plan, effect as describe_move, summary as summarize_plan};
 
 /// Checking and storing a large configuration takes the server some time.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
-pub(crate) const PATH: &str = "/configuration";
+/// The endpoints differ in which objects they accept, and so in the access that they require.
+pub(crate) type ApplyEndpoint = Endpoint<(), Apply, One<Plan>>;
 
 const EXAMPLES: &str = "\
 Examples:
-  Show what would change, and for whom:
+  Preview the changes and who they affect:
   $ pd apply -f oncall.toml --dry-run
 
-  Apply all .toml and .json files of a directory:
+  Apply all .toml and .json files in a directory:
   $ pd apply -f oncall/
 
   Also remove objects that are not in the files:
   $ pd apply -f oncall/ --prune
 
-  In a pipeline, without a prompt:
+  In CI, without prompting:
   $ pd apply -f oncall/ --prune --yes
 
   Copy the configuration to another installation:
@@ -44,20 +46,24 @@ Examples:
 /// Apply configuration files
 ///
 /// Reads users, schedules, escalation policies, services, event rules and maintenance windows from TOML, JSON or YAML
-/// files, compares them with the server's configuration, shows the changes and who will be on call instead of whom, and
-/// applies them. Everything is checked before anything is written: an error names its file, object and field, and then
-/// nothing is changed. Applying the same files again changes nothing. Overrides, snoozes and incidents are never
-/// touched.
+/// files and compares them with the server's configuration. Shows the changes, including their effect on who is on
+/// call, and applies them.
+///
+/// Everything is validated first. If there is an error, pd reports the file, object and field, and changes nothing.
+/// Applying is idempotent, and never affects overrides, snoozes or incidents.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// File, directory of .toml and .json files, or `-` for standard input; may be given several times
-    #[arg(short, long = "file", value_name = "FILE|DIR|-", required = true)]
+    /// File, directory of .toml and .json files, or `-` for standard input (repeatable)
+    #[arg(short, long = "file", value_name = "FILE|DIR|-", required_unless_present = "bare_files")]
     files: Vec<PathBuf>,
+    /// The same without `-f`
+    #[arg(value_name = "FILE", hide = true)]
+    bare_files: Vec<PathBuf>,
     /// Show changes without making them
     #[arg(long)]
     dry_run: bool,
-    /// Remove objects that are not in the files, of the kinds that these have
+    /// Remove objects missing from the files (only for object types that the files contain)
     #[arg(long)]
     prune: bool,
     /// Skip the confirmation prompt
@@ -69,7 +75,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let files = Files::read(&args.files)?;
+    let files = Files::read(&[args.files, args.bare_files].concat())?;
     let wish = ApplyOptions { dry_run: args.dry_run, prune: args.prune, yes: args.yes };
     let client = session.client().await?;
     let done = plan_and_apply(session, &client, &files, wish).await?;
@@ -93,7 +99,7 @@ pub(crate) async fn plan_and_apply(
     wish: ApplyOptions,
 ) -> anyhow::Result<Plan> {
     let dry =
-        submit(client, PATH, files, Apply { dry_run: true, prune: wish.prune, ..Apply::default() }).await?;
+        submit(client, APPLY, files, Apply { dry_run: true, prune: wish.prune, ..Apply::default() }).await?;
     let now = session.now();
     if wish.dry_run || dry.changes.is_empty() {
         show(session, &dry, wish.dry_run, now)?;
@@ -108,7 +114,7 @@ pub(crate) async fn plan_and_apply(
     }
     let done = submit(
         client,
-        PATH,
+        APPLY,
         files,
         Apply { prune: wish.prune, expect: Some(dry.digest.clone()), ..Apply::default() },
     )
@@ -129,11 +135,11 @@ pub(crate) async fn apply_lines(
     lines: Configuration,
     dry_run: bool,
 ) -> anyhow::Result<Exit> {
-    let path = if lines.is_on_call_only() { "/configuration/on_call" } else { PATH };
+    let endpoint = if lines.is_on_call_only() { APPLY_ON_CALL } else { APPLY };
     let files = Files::from_configuration(lines);
     let plan = Plan {
         unnamed: Vec::new(),
-        ..submit(client, path, &files, Apply { dry_run, ..Apply::default() }).await?
+        ..submit(client, endpoint, &files, Apply { dry_run, ..Apply::default() }).await?
     };
     show(session, &plan, dry_run, session.now())?;
     if dry_run {
@@ -148,12 +154,15 @@ pub(crate) async fn apply_quietly(
     lines: Configuration,
     dry_run: bool,
 ) -> anyhow::Result<Plan> {
-    submit(client, PATH, &Files::from_configuration(lines), Apply { dry_run, ..Apply::default() }).await
+    submit(client, APPLY, &Files::from_configuration(lines), Apply { dry_run, ..Apply::default() }).await
 }
 
 pub(crate) fn print_lines(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
     if session.out.is_prose() {
-        session.out.text(&format!("\n# The same for `pd apply`:\n{}", super::export::toml_of(lines)?))?;
+        session.out.text(&format!(
+            "\n# Equivalent configuration for `pd apply`:\n{}",
+            super::export::toml_of(lines)?
+        ))?;
     }
     Ok(())
 }
@@ -176,25 +185,28 @@ pub(crate) fn show(
 fn confirm(session: &mut Session, removed: usize) -> anyhow::Result<()> {
     if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
         let message = format!(
-            "{} would be removed, and there is no terminal to confirm it",
-            count_of(removed, "thing")
+            "cannot remove {} without confirmation: not running in a terminal",
+            count_of(removed, "object")
         );
         return Err(CliError::usage(message, "check the plan with --dry-run, then add --yes").into());
     }
-    if session.out.confirm(&format!("Remove {}?", count_of(removed, "thing")))? {
+    if session.out.confirm(&format!("Remove {}?", count_of(removed, "object")))? {
         Ok(())
     } else {
-        Err(CliError::failed("nothing was done").into())
+        Err(CliError::failed("canceled; no changes were made").into())
     }
 }
 
 /// `how` has all but the configuration.
-pub(crate) async fn submit(client: &Client, path: &str, files: &Files, how: Apply) -> anyhow::Result<Plan> {
-    let body = serde_json::to_value(Apply { configuration: files.configuration.clone(), ..how })?;
-    // Safe to repeat: finished changes are skipped.
-    let request = Request { repeatable: true, ..Request::command(Method::POST, path, body) };
+pub(crate) async fn submit(
+    client: &Client,
+    endpoint: ApplyEndpoint,
+    files: &Files,
+    how: Apply,
+) -> anyhow::Result<Plan> {
+    let request = endpoint.send(Apply { configuration: files.configuration.clone(), ..how });
     let patient = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
-    match patient.send(&request).await {
+    match patient.call(&request).await {
         Ok(answer) => Ok(answer.json::<One<Plan>>()?.0),
         Err(pd_client::Error::Refused { status: 400, errors, .. }) if !errors.is_empty() => {
             let lines: Vec<String> = errors.iter().map(|error| files.locate(error)).collect();

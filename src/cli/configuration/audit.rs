@@ -2,8 +2,9 @@
 
 mod changed;
 
-use pd_client::{Request, Typed};
+use pd_client::Typed;
 use pd_wire::rest::audit::{Field, Record, Records};
+use pd_wire::{endpoints, param};
 
 use crate::error::Exit;
 use crate::incidents::view::names;
@@ -17,28 +18,30 @@ Examples:
   $ pd audit --kind schedules --since 2026-12-01
   $ pd audit --action delete -o json";
 
-/// Show configuration changes
+/// Show the audit log of configuration changes
 ///
-/// Shows who changed what, with the values before and after, newest first. The log holds the last 5,000 changes of at
-/// most 400 days. Secrets and contact data are left out, but not that they changed. Only owners and admins may read it.
-/// On a terminal each changed field has its own line, cut to the terminal's width; elsewhere each change is one
-/// complete line.
+/// Shows who changed what, with old and new values, newest first. The log keeps the last 5,000 changes for up to 400
+/// days. Changes to secrets and contact details are recorded without their values. Only owners and admins can read the
+/// log.
+///
+/// On a terminal, each changed field is shown on its own line, truncated to fit. Otherwise, each change is printed in
+/// full on one line.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Maximum number of changes
+    /// Maximum number of changes to show
     #[arg(long, value_name = "COUNT", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=5_000))]
     limit: u32,
-    /// Only changes of this kind: users, schedules, escalation_policies, services, event_rules, …
+    /// Filter by object type: users, schedules, escalation_policies, services, event_rules, …
     #[arg(long = "kind", value_name = "KIND")]
     kinds: Vec<String>,
-    /// Only create, update or delete
+    /// Filter by action: create, update or delete
     #[arg(long = "action", value_name = "ACTION")]
     actions: Vec<String>,
-    /// Only changes from this time on: `monday 9:00`, or how long ago (7d)
+    /// Show changes since this time, such as `monday 9:00` or 7d
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
-    /// Only changes before this time
+    /// Show changes before this time
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
     #[command(flatten)]
@@ -49,14 +52,20 @@ const COLUMNS: [Column<Record>; 5] = [
     column("WHEN", |it, at| Cell::new(at.show(&it.execution_time))),
     column("WHO", |it, _| Cell::new(names(it.actors.first()))),
     column("ACTION", |it, _| Cell::new(&it.action)),
-    column("WHAT", |it, _| Cell::new(what(it))),
-    shrinking("FIELDS", |it, _| Cell::new(fields(it))),
+    column("WHAT", |it, at| Cell::new(what(it, at))),
+    shrinking("FIELDS", |it, at| {
+        Cell::new(if at.local { changed::lines(it, usize::MAX).join("; ") } else { fields(it) })
+    }),
 ];
 
-fn what(record: &Record) -> String {
+fn what(record: &Record, moment: &TimeFormat) -> String {
     let kind = record.root_resource.kind.as_str();
     let kind = kind.strip_suffix("_reference").unwrap_or(kind).replace('_', " ");
-    format!("{kind} {}", record.root_resource.name())
+    match record.root_resource.name() {
+        // A session's label, such as `a browser`, would read as part of the sentence.
+        label if moment.local && kind == "token" && label.contains(' ') => format!("{kind} \"{label}\""),
+        name => format!("{kind} {name}"),
+    }
 }
 
 /// Old and new values of an update. Of a created or deleted object, all fields would be too much.
@@ -74,14 +83,14 @@ fn fields(record: &Record) -> String {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let now = session.now();
     let clock = args.clock.clock(now)?;
-    let mut request = Request::get("/audit/records");
+    let mut request = endpoints::LIST_AUDIT_RECORDS.call();
     for kind in args.kinds {
-        request = request.with("root_resource_types[]", kind);
+        request = request.with(param::RESOURCE_TYPES, kind);
     }
     for action in args.actions {
-        request = request.with("actions[]", action);
+        request = request.with(param::ACTIONS, action);
     }
-    for (name, typed) in [("since", args.since), ("until", args.until)] {
+    for (name, typed) in [(param::SINCE, args.since), (param::UNTIL, args.until)] {
         if let Some(typed) = typed {
             request = request.with(name, clock.parse(&typed, Direction::Back)?.to_iso());
         }
@@ -92,8 +101,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let mut cursor = String::new();
     while records.len() < limit {
         let page = (limit - records.len()).min(1_000);
-        let request = request.clone().with("limit", page.to_string()).with("cursor", &cursor);
-        let page = client.send(&request).await?.read::<Records>()?;
+        let request = request.clone().with(param::LIMIT, page).with(param::CURSOR, &cursor);
+        let page = client.call(&request).await?.read::<Records>()?;
         records.extend(page.embedded()?);
         match &page.next_cursor {
             Some(next) => next.clone_into(&mut cursor),

@@ -1,7 +1,8 @@
 //! `pd export`: prints the configuration as `pd apply` reads it.
 
-use pd_client::{Client, Request};
+use pd_client::Client;
 use pd_wire::configuration::{self, Configuration};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use toml_edit::visit_mut::VisitMut;
 use toml_edit::{Array, DocumentMut, Formatted, InlineTable, Item, Table, Value};
@@ -18,7 +19,10 @@ Examples:
   $ pd export -o json > oncall.json";
 
 /// Short lists: each item is on one line.
-const INLINE: [&str; 9] = [
+const INLINE: [&str; 12] = [
+    "depends_on",
+    "conditions",
+    "actions",
     "members",
     "contact_methods",
     "notification_rules",
@@ -32,15 +36,16 @@ const INLINE: [&str; 9] = [
 
 /// Export the configuration
 ///
-/// Prints users, teams, schedules, policies, services, heartbeats, event rules and maintenance windows as a file for
-/// `pd apply`, here or on another installation. Objects refer to each other by name. Applying the file where it comes
-/// from changes nothing. It has no secrets of webhooks, but routing keys, so an output file is made readable for its
-/// owner only.
+/// Prints users, teams, schedules, policies, services, heartbeats, event rules and maintenance windows in the format
+/// that `pd apply` reads, for use on this or another installation. Objects refer to each other by name. Applying the
+/// export to the same installation changes nothing.
+///
+/// The export omits webhook secrets but includes routing keys, so an output file is made readable only by its owner.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
-    #[arg(help = format!("Only these kinds: {}", known_kinds().join(", ")))]
+    #[arg(help = format!("Export only these object types: {}", known_kinds().join(", ")))]
     only: Vec<String>,
 }
 
@@ -59,7 +64,11 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Format::Jsonl => escape_json(&value.to_string()),
         Format::Table | Format::Wide => toml_of(&configuration)?,
         Format::Yaml | Format::Csv | Format::Name => {
-            return Err(CliError::usage("a file is TOML or JSON", "leave -o out, or use -o json").into());
+            return Err(CliError::usage(
+                "the configuration can only be exported as TOML or JSON",
+                "omit -o for TOML, or use -o json",
+            )
+            .into());
         }
     };
     session.out.raw(format!("{}\n", text.trim_end()).as_bytes())?;
@@ -67,7 +76,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 pub(crate) async fn current(client: &Client) -> anyhow::Result<Configuration> {
-    Ok(client.send(&Request::get("/configuration")).await?.json::<One<Configuration>>()?.0)
+    Ok(client.call(&endpoints::EXPORT_CONFIGURATION.call()).await?.json::<One<Configuration>>()?.0)
 }
 
 /// The kinds that files hold, by their names there.
@@ -81,8 +90,8 @@ fn only(all: Configuration, kinds: &[String]) -> anyhow::Result<Configuration> {
     }
     let known = known_kinds();
     if let Some(other) = kinds.iter().find(|kind| !known.contains(&kind.trim())) {
-        let hint = format!("there are {}", known.join(", "));
-        return Err(CliError::usage(format!("there is no kind `{other}`"), hint).into());
+        let hint = format!("valid types: {}", known.join(", "));
+        return Err(CliError::usage(format!("unknown object type `{other}`"), hint).into());
     }
     let mut all = serde_json::to_value(all)?;
     if let Some(lists) = all.as_object_mut() {
@@ -138,6 +147,10 @@ fn blocks(item: Item) -> Item {
             }
             tables.iter_mut().for_each(tidy);
             Item::ArrayOfTables(tables)
+        }
+        Err(Item::Table(mut table)) => {
+            tidy(&mut table);
+            Item::Table(table)
         }
         Err(item) => item,
     }

@@ -1,8 +1,12 @@
-//! `pd import`: imports an account from PagerDuty, Opsgenie, Grafana OnCall or another `pd`.
+//! `pd import`: imports an account from PagerDuty, Opsgenie, Grafana OnCall or another `pd`, and spreadsheets.
 
 mod files;
+mod id_table;
 mod overrides;
+mod people;
 mod proof;
+mod rota;
+mod spreadsheet;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -26,10 +30,11 @@ use crate::session::{Session, env};
 /// `total` bounds how long the source's rate limit is waited out.
 const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(30), total: Duration::from_secs(330) };
 
-/// Import from PagerDuty, Opsgenie or Grafana OnCall
+/// Import from PagerDuty, Opsgenie, Grafana OnCall or a spreadsheet
 ///
-/// The source is only read. What cannot be imported is listed. The next 90 days of shifts are compared, and whom the
-/// alerts of the last 30 days would reach. An import may be repeated, and one that was interrupted goes on where it was.
+/// The source is never modified, and anything that cannot be imported is listed. To verify an account, pd compares the
+/// next 90 days of shifts and the routing of the last 30 days of alerts. Imports are safe to repeat, and an interrupted
+/// import resumes where it left off.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -41,27 +46,29 @@ enum Command {
     Pagerduty(Pagerduty),
     Opsgenie(Opsgenie),
     GrafanaOncall(GrafanaOncall),
+    People(people::Args),
+    Rota(rota::Args),
 }
 
 const EXAMPLES: &str = "\
 Examples:
-  Show what would be imported, and what cannot be:
+  Preview what can and cannot be imported:
   $ pd import pagerduty --from-token-file key.txt --dry-run
 
-  Import it; senders keep their routing keys:
+  Run the import (integrations keep their routing keys):
   $ pd import pagerduty --from-token-file key.txt
 
-  Save it to a file instead of applying it:
+  Save the configuration to a file instead of applying it:
   $ pd import pagerduty --from-token-file key.txt --save account.json
 
-  From another pd:
+  Import from another pd server:
   $ pd import pagerduty --from https://other.example.org --from-token-file key.txt";
 
-/// Import an account from PagerDuty or another pd
+/// Import an account from PagerDuty or another pd server
 ///
 /// Reads users with their contact methods and notification rules, teams, schedules with layers and overrides,
-/// escalation policies, services with their integration keys, and maintenance windows, and applies them as `pd apply`
-/// does. The source is only read. What cannot be imported is listed. Imports may be repeated.
+/// escalation policies, services with their integration keys, and maintenance windows, then applies them like `pd
+/// apply`. The source is never modified, and anything that cannot be imported is listed. Imports are safe to repeat.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 struct Pagerduty {
@@ -81,15 +88,15 @@ Examples:
 
 /// Import an account from Opsgenie
 ///
-/// Do it before the account is moved to Jira or ends: it cannot be read afterwards. The key needs read and configuration
-/// access.
+/// Run this before the account is migrated to Jira or shut down, because it cannot be read afterward. The API key needs
+/// read and configuration access.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = OPSGENIE_EXAMPLES)]
 struct Opsgenie {
     /// URL of the API to read from
     #[arg(long, value_name = "URL", default_value = "https://api.opsgenie.com", value_parser = contexts::url)]
     from: Url,
-    /// Keys of the integrations, which the API does not give: lines of NAME = KEY, or Terraform's state
+    /// File with the integration keys, which the API does not expose (NAME = KEY lines, or Terraform state)
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
     #[command(flatten)]
@@ -101,16 +108,19 @@ Examples:
   $ pd import grafana-oncall --from https://oncall.example.org --from-token-file key.txt --dry-run
   $ pd import grafana-oncall --from http://engine:8080 --from-token-file key.txt --database oncall.db";
 
-/// Import an instance of Grafana OnCall
+/// Import from a Grafana OnCall instance
 ///
-/// Needs an administrator's token of OnCall. Senders keep their paths, and change only the host.
+/// Requires an OnCall admin token. Integration URLs keep their paths, so alert sources only need to change the host.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = GRAFANA_EXAMPLES)]
 struct GrafanaOncall {
-    /// URL of OnCall's engine
+    /// URL of the OnCall engine
     #[arg(long, value_name = "URL", value_parser = contexts::url)]
     from: Url,
-    /// Its SQLite database, for what the API does not give: telephone numbers, names, periods of heartbeats, important round robin
+    /// OnCall's SQLite database
+    ///
+    /// Provides data that the API does not expose: phone numbers, names, heartbeat intervals and the "important" flag
+    /// on round-robin steps.
     #[arg(long, value_name = "FILE")]
     database: Option<PathBuf>,
     #[command(flatten)]
@@ -119,25 +129,30 @@ struct GrafanaOncall {
 
 #[derive(Debug, clap::Args)]
 struct Options {
-    /// File with the source's API key, instead of PAGERDUTY_TOKEN, OPSGENIE_TOKEN or GRAFANA_ONCALL_TOKEN
+    /// Read the source API key from this file instead of PAGERDUTY_TOKEN, OPSGENIE_TOKEN or GRAFANA_ONCALL_TOKEN
     #[arg(long, value_name = "FILE")]
     from_token_file: Option<PathBuf>,
     /// Show changes without making them
     #[arg(long, group = "mode")]
     dry_run: bool,
-    /// Save one JSON file for `pd apply` instead of applying
+    /// Save a single JSON file for `pd apply` instead of applying
     #[arg(long, value_name = "FILE", group = "mode")]
     save: Option<PathBuf>,
-    /// Write files for `pd apply` instead of applying; a directory called `terraform` gets Terraform
+    /// Write files for `pd apply` instead of applying; name the directory `terraform` for Terraform output
     #[arg(long, value_name = "DIR", group = "mode")]
     to: Option<PathBuf>,
-    /// After the files were applied: only add the overrides, and compare the shifts
+    /// Only import overrides and compare shifts; use this after applying the files
     #[arg(long, group = "mode")]
     finish: bool,
+    /// Write the CSV table of old and new IDs to this file [default: imported-ids.csv in the state directory]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dry_run", "save", "to"])]
+    ids: Option<PathBuf>,
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::People(args) => people::run(session, args).await,
+        Command::Rota(args) => rota::run(session, args).await,
         Command::Pagerduty(Pagerduty { from, options }) => {
             import(
                 session,
@@ -153,7 +168,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let keys =
                 opsgenie::Keys::parse(&keys.as_deref().map(file_or_stdin).transpose()?.unwrap_or_default());
             let keys = keys.map_err(|why| {
-                CliError::usage(format!("--keys: {why}"), "write one NAME = KEY on each line")
+                CliError::usage(format!("--keys: {why}"), "use one NAME = KEY pair per line")
             })?;
             import(
                 session,
@@ -167,7 +182,10 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         }
         Command::GrafanaOncall(GrafanaOncall { from, database, options }) => {
             let unreadable = |error| {
-                CliError::usage(format!("--database: {error}"), "name OnCall's SQLite file, mostly oncall.db")
+                CliError::usage(
+                    format!("--database: {error}"),
+                    "specify OnCall's SQLite file, usually oncall.db",
+                )
             };
             let database =
                 database.as_deref().map(grafana_oncall::Database::read).transpose().map_err(unreadable)?;
@@ -197,8 +215,8 @@ impl Options {
         variable: &str,
     ) -> anyhow::Result<(Target, String)> {
         let token = self.from_token_file.as_deref().map(file_or_stdin).transpose()?.or_else(|| env(variable));
-        let hint = format!("put it into a file and name that with --from-token-file, or set {variable}");
-        let token = token.ok_or_else(|| CliError::usage("the source's API key is missing", hint))?;
+        let hint = format!("pass it with --from-token-file FILE, or set {variable}");
+        let token = token.ok_or_else(|| CliError::usage("missing API key for the source account", hint))?;
         let place = if self.from_token_file.is_some() { "--from-token-file" } else { variable };
         let target = Target {
             context: None,
@@ -241,7 +259,7 @@ async fn import(
         (source, began) = (source.with_saved(Arc::clone(saved)), saved.began);
         if saved.found > 0 {
             session.out.note(&format!(
-                "going on with the import of {}, which has read {}",
+                "resuming the import started at {} ({} already fetched)",
                 began.to_iso(),
                 count_of(saved.found, "response")
             ));
@@ -252,9 +270,9 @@ async fn import(
     drop(bar);
     let result = match account {
         Ok(account) => deliver(session, account, &options, began).await,
-        Err(pd_client::Error::Auth { message }) => Err(CliError::auth(
-            format!("{urls} did not accept the source's API key: {message}"),
-            format!("check the key in {key_place}, its rights, and the address in --from"),
+        Err(pd_client::Error::Auth { message, .. }) => Err(CliError::auth(
+            format!("{urls} rejected the API key: {message}"),
+            format!("check the key in {key_place}, its permissions, and the URL in --from"),
         )
         .into()),
         Err(error) => Err(error.into()),
@@ -263,7 +281,7 @@ async fn import(
         .as_ref()
         .is_err_and(|error| error.downcast_ref().is_some_and(pd_client::Error::is_unavailable));
     match saved {
-        Some(_) if is_interrupted => session.out.note("the same command goes on where this one was"),
+        Some(_) if is_interrupted => session.out.note("run the same command again to resume the import"),
         Some(saved) => saved.remove().context("cannot remove the saved responses")?,
         None => {}
     }
@@ -286,6 +304,15 @@ async fn deliver(
         apply(session, &client, &mut account, options).await?;
         Some(client).filter(|_| !options.dry_run)
     };
+    if let Some(client) = &client
+        && let Err(error) =
+            id_table::write(session, client, &account.source_ids, options.ids.as_deref()).await
+    {
+        // The import itself succeeded, and its checks must still run.
+        account
+            .skipped
+            .push(format!("the table of old and new IDs ({error:#}); repeat with --finish --ids FILE"));
+    }
     print_skipped(session, &account.skipped);
     let same_shifts = match (&client, &rehearsal) {
         (Some(client), _) => proof::shifts_on_server(session, client, &account, read_at).await?,
@@ -303,15 +330,15 @@ fn save(session: &mut Session, account: &mut TranslatedAccount, options: &Option
     }
     if !account.overrides.is_empty() {
         session.out.note(&format!(
-            "{} overrides are not in the file: files do not hold them",
+            "{} overrides were not saved, because configuration files cannot contain overrides",
             account.overrides.len()
         ));
     }
     if let Some(folder) = &options.to {
         let commands = escape(&files::write(folder, std::mem::take(&mut account.configuration))?);
-        session
-            .out
-            .note(&format!("written; next: {commands}, then this import with --finish instead of --to"));
+        session.out.note(&format!(
+            "files written; next, run {commands}, then repeat this import with --finish instead of --to"
+        ));
     }
     Ok(())
 }
@@ -352,7 +379,7 @@ fn print_skipped(session: &mut Session, lines: &[String]) {
     if lines.is_empty() {
         return;
     }
-    session.out.note(&Tone::Warning.paint("not carried over:"));
+    session.out.note(&Tone::Warning.paint("not imported:"));
     for line in lines {
         session.out.note(&format!("  {}", escape(line)));
     }

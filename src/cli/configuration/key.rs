@@ -1,18 +1,20 @@
 //! `pd key`: API tokens.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::Request;
+use pd_client::Typed;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::token::{Scope, Token, TokenCreate};
+use pd_wire::rest::user::{Role, User};
 use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
+use crate::grammar;
 use crate::incidents::view::{names, time_cell};
 use crate::lookup;
-use crate::object::{Deletion, NamePart, Object, takes};
+use crate::object::{Deletion, Name, NamePart, Object, takes};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::time_args::ZoneArgs;
@@ -31,34 +33,36 @@ Examples:
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
-  A token of the account:
+  Create a read-only account token:
   $ pd key create dashboard --read
 
-  One that acts as ann, for a year:
+  Create a token that acts as ann and expires in a year:
   $ pd key create 'ann, laptop' --user ann --expires 365d
 
-  Into a file; run `umask 077` first to keep it private:
+  Save the token to a file (run `umask 077` first to keep it private):
   $ pd key create ci --role observer -q > token";
 
 /// Create an API token and print it once
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
-    /// Label
+    /// Label for the token
     #[arg(value_name = "LABEL")]
     label: String,
-    /// User it acts as: name, e-mail address, id or `me` [default: the account, or you if you may create no others]
+    /// User that the token acts as: name, email, ID or `me`
+    ///
+    /// Defaults to an account token, or to you if you can only create your own tokens.
     #[arg(long, value_name = "USER")]
     user: Option<String>,
-    /// Allow reading only
+    /// Create a read-only token
     #[arg(long)]
     read: bool,
-    /// For an AI agent: it reads only, and texts of senders are marked as foreign
+    /// Create a read-only token for an AI agent; text from alert sources is marked as untrusted
     #[arg(long, conflicts_with_all = ["read", "role"])]
     agent: bool,
-    /// Maximum role
+    /// Limit the token to this role
     #[arg(long, value_name = "ROLE")]
-    #[arg(value_parser = ["owner", "admin", "user", "limited_user", "observer", "read_only_user", "restricted_access"])]
+    #[arg(value_parser = grammar::role(&["owner", "admin", "user", "limited_user", "observer", "read_only_user", "restricted_access"]))]
     role: Option<String>,
     /// Expire after this duration, or at this time [default: never]
     #[arg(long, value_name = "DURATION")]
@@ -80,10 +84,10 @@ const REVOKE_LINKS_EXAMPLES: &str = "\
 Examples:
   $ pd key revoke-links";
 
-/// Revoke all links to incident pages, which open without a token
+/// Revoke all incident links that work without a token
 ///
-/// Notifications contain such links. They expire after four weeks, or when the incident is archived. Later
-/// notifications contain new ones.
+/// Notifications include these links. They expire after four weeks, or when the incident is archived. Future
+/// notifications will include new links.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = REVOKE_LINKS_EXAMPLES)]
 struct RevokeLinks {
@@ -96,10 +100,14 @@ enum Command {
     /// List API tokens, without their secrets
     #[command(after_long_help = LIST_EXAMPLES)]
     List,
+    /// Show an API token, without its secret
+    #[command(after_long_help = "Examples:\n  $ pd key show dashboard")]
+    #[command(mut_arg("name", |label| takes(Kind::Token)(label).help("Token label or ID")))]
+    Show(Name),
     Create(Create),
     /// Revoke an API token
     #[command(after_long_help = DELETE_EXAMPLES)]
-    #[command(mut_arg("name", |label| takes(Kind::Token)(label).help("Label or id")))]
+    #[command(mut_arg("name", |label| takes(Kind::Token)(label).help("Token label or ID")))]
     Delete(Deletion),
     RevokeLinks(RevokeLinks),
 }
@@ -111,7 +119,7 @@ const COLUMNS: [Column<Token>; 8] = [
     column("EXPIRES", |it, at| time_cell(&it.expires_at, at)),
     column("ID", |it, _| Cell::new(&it.head.id)),
     column("LAST USED", |it, at| time_cell(&it.last_used_at, at)),
-    wide("ROLE", |it, _| it.role.as_ref().map(|role| Cell::new(role.as_str())).unwrap_or_default()),
+    column("ROLE", |it, _| it.role.as_ref().map(|role| Cell::new(role.as_str())).unwrap_or_default()),
     wide("CREATED", |it, at| Cell::new(at.show(&it.created_at))),
 ];
 
@@ -119,10 +127,42 @@ const TOKENS: Object<Token> = Object::new(Kind::Token, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::List if session.out.is_table() => list_with_effective_roles(session).await,
         Command::List => TOKENS.list(session, NamePart::default()).await,
+        Command::Show(args) => TOKENS.show_columns(session, &args).await,
         Command::Create(args) => create(session, args).await,
         Command::Delete(args) => TOKENS.delete(session, &args).await,
         Command::RevokeLinks(args) => revoke_links(session, args.dry).await,
+    }
+}
+
+/// A token's own role is only an upper limit, so the table shows its user's role where that allows less.
+async fn list_with_effective_roles(session: &mut Session) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    session.out.check_columns(&COLUMNS)?;
+    let mut tokens = client.all(&endpoints::LIST_TOKENS.call()).await?;
+    let users = client.all::<User>(&endpoints::LIST_USERS.call()).await?;
+    for token in &mut tokens {
+        let user = token.user.as_ref().and_then(|owner| users.iter().find(|user| user.head.id == owner.id));
+        let Some(role) = user.and_then(|user| user.role.known()) else { continue };
+        let is_lower = |own: Role| rank(role) < rank(own);
+        if token.role.as_ref().is_none_or(|own| own.known().is_some_and(is_lower)) {
+            let mut shown = token.json().clone();
+            shown["role"] = json!(role);
+            *token = Typed::read(shown)?;
+        }
+    }
+    session.out.allow_pager();
+    session.list("token", &tokens, &COLUMNS, "no tokens")
+}
+
+fn rank(role: Role) -> u8 {
+    match role {
+        Role::Owner => 4,
+        Role::Admin => 3,
+        Role::User => 2,
+        Role::LimitedUser => 1,
+        Role::Observer | Role::ReadOnlyUser | Role::ReadOnlyLimitedUser | Role::RestrictedAccess => 0,
     }
 }
 
@@ -132,8 +172,7 @@ async fn revoke_links(session: &mut Session, dry: DryRun) -> anyhow::Result<Exit
     if let Some(exit) = dry.report(session, "page_links", &json!({"revoked": false}), what)? {
         return Ok(exit);
     }
-    let request = Request::command(Method::DELETE, "/page_links", json!({})).with_key(session.fresh_key());
-    client.send(&request).await?;
+    client.execute(endpoints::REVOKE_PAGE_LINKS.call()).await?;
     let now = session.now();
     let said = |_: &_| "revoked all links to incident pages".to_owned();
     session.out.object("page_links", &json!({"revoked": true}), said, now)?;
@@ -159,7 +198,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if let Some(exit) = args.dry.report(session, "token", &token, &what)? {
         return Ok(exit);
     }
-    let made = client.submit::<Token>(Method::POST, "/tokens", json!(One(token))).await?;
+    let made = client.submit(endpoints::CREATE_TOKEN.send(One(token))).await?;
     let secret = escape(made.token.as_deref().unwrap_or_default());
     if session.out.is_quiet() {
         // Scripts need the token here, not its id.
@@ -168,7 +207,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     }
     TOKENS.print(session, &made, |_| secret)?;
     if session.out.is_text() {
-        session.out.note("this is the token; it is never shown again");
+        session.out.note("copy this token now; it will not be shown again");
     }
     Ok(Exit::Ok)
 }

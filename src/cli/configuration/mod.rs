@@ -1,4 +1,4 @@
-//! The commands that `pd --help` lists under "Configuration".
+//! The commands for the configuration as a whole, and for credentials.
 
 pub(crate) mod apply;
 pub(crate) mod audit;

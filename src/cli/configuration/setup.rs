@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use pd_base::address;
 use pd_base::integration::IntegrationKind;
-use pd_client::{Client, Request, Secret};
+use pd_client::{Client, Secret};
 use pd_import::layers::{DAY, WEEK, length};
 use pd_wire::configuration::{
     Configuration, Grouping, Integration, Layer, Level, Policy, Rule, Schedule, Service, Target, User,
 };
-use pd_wire::status::Status;
+use pd_wire::endpoints;
 
 use self::ask::ask;
 use self::first_user::FirstUser;
@@ -25,14 +25,15 @@ use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::on_call::schedule::create::new_layer;
 use crate::on_call::team;
-use crate::on_call::user::contact;
 use crate::on_call::user::create::{add_wakers, new_user};
+use crate::on_call::user::{contact, invite};
 use crate::output::escape;
 use crate::server::serve::InstallationArgs;
 use crate::session::Session;
 use crate::time_args::{self, WallClock};
+use pd_base::encoding::shell_quote;
 
-const WARNINGS_RULE: &str = "warnings wake";
+const WARNINGS_RULE: &str = "page on warnings";
 
 /// Longer than the 5 minutes after which Alertmanager and Grafana send the next alerts of a group.
 const GROUPING_WINDOW: Duration = Duration::from_mins(10);
@@ -42,11 +43,13 @@ const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Set up a team by answering ten questions
 ///
-/// Shows the plan, creates the users, a schedule, an escalation policy and a service, and sends a test page. The user of the
-/// server's first start becomes you. Without a terminal it reads one answer from each line of standard input.
+/// Shows a plan, creates users, a schedule, an escalation policy and a service, and sends a test page. You take over
+/// the initial user that the server created on first start, as long as it is the last resort and its only contact method
+/// is the console. Otherwise, you are added as a separate user. Without a terminal, answers are read from standard
+/// input, one per line.
 ///
-/// On the server's machine it needs no token. If it may change the server's configuration, it also asks for the public
-/// address and for the providers of messages, writes them there, and restarts the service.
+/// No token is needed on the server host. If the server configuration is writable, setup also asks for the public URL
+/// and notification providers, saves them, and restarts the service.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd setup\n  $ pd setup --dry-run")]
 pub(crate) struct Args {
@@ -64,6 +67,9 @@ struct Answers {
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if args.dry.is_set() && !session.has_target() {
+        return plan_without_server(session);
+    }
     machine::sign_in(session, &args.place)?;
     let client = session.client().await?;
     let known = export::current(&client).await?;
@@ -76,13 +82,25 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     } else {
         apply::apply_quietly(&client, lines.clone(), true).await?;
     }
+    if let Some(url) = client.target().urls.first() {
+        session.out.note(&format!("server: {url}"));
+    }
     session.out.note(&in_words::describe(&lines));
     session.out.note(
-        "events of the severity info, such as Opsgenie's P5, get low urgency, which is e-mail for new users; all others wake",
+        "events with severity info (such as Opsgenie P5) are low urgency, and new users get those by email only; \
+         all other events are high urgency",
     );
     session.out.note(&escape(&format!(
-        "for quiet warnings, too: pd rule remove '{WARNINGS_RULE}' --service '{service}'"
+        "to make warnings low urgency as well: pd rule remove '{WARNINGS_RULE}' --service {}",
+        shell_quote(&service)
     )));
+    let is_known = known.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(&person.email));
+    if first_user.is_none() && !is_known {
+        session.out.note(&escape(&format!(
+            "{} will be added as a separate user, because the initial user has already been set up or replaced",
+            person.name
+        )));
+    }
     let of_server = settings.as_ref().and_then(ServerSettings::describe);
     first_user
         .iter()
@@ -97,29 +115,64 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if args.dry.is_set() {
         return Ok(Exit::Ok);
     }
-    if !session.out.confirm("Create this?")? {
-        return Err(CliError::failed("nothing was done").into());
+    if !session.out.confirm("Apply this plan?")? {
+        return Err(CliError::failed("canceled; no changes were made").into());
     }
     // First what is most likely to fail, and can be taken back.
     if let Some(settings) = settings.filter(|_| of_server.is_some()) {
         configure_server(session, &client, &settings).await?;
     }
     let client = session.client().await?;
+    let is_new =
+        |email: &String| !known.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(email));
+    let emails = lines.users.iter().flatten().map(|user| user.email.clone());
+    let teammates: Vec<_> = emails.filter(|email| *email != person.email && is_new(email)).collect();
     create_team(session, &client, lines, first_user, &person).await?;
     let (client, user) = (session.client().await?, person.email);
     remember_routing_key(session, &client, &service).await?;
-    session
-        .out
-        .note(&escape(&format!("to connect your monitoring: pd integration show '{service}' monitoring")));
+    session.out.note(&escape(&format!(
+        "to connect your monitoring: pd integration show {} monitoring",
+        shell_quote(&service)
+    )));
     session.out.note(&escape(&format!("sending a test page to {user}")));
     let tested = contact::test(session, contact::Test { user: Some(user.clone()), wait: None }).await?;
     if tested != Exit::Ok {
         session.out.note(&escape(&format!(
-            "all is set up, but no page went out: configure a provider, then run `pd user test {user}`"
+            "setup is complete, but the test page was not sent; configure a notification provider, then \
+             run `pd user test {user}`"
         )));
     }
-    session.out.note("`pd check` names who cannot be reached yet; `pd user contact add` gives them a way");
+    offer_invitations(session, &client, &teammates).await?;
+    session.out.note(
+        "run `pd check` to see who cannot be reached yet, and `pd user contact add` to add contact methods",
+    );
     Ok(tested)
+}
+
+/// Reading the server's configuration takes a token, and a dry run must not create one.
+fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
+    let Answers { lines, .. } = questions(session, &Configuration::default())?;
+    apply::print_lines(session, &lines)?;
+    session.out.note(&in_words::describe(&lines));
+    session
+        .out
+        .note("you are not signed in, so this plan was not checked against a server; no changes were made");
+    Ok(Exit::Ok)
+}
+
+/// Teammates cannot sign in or add a phone until they are invited.
+async fn offer_invitations(session: &mut Session, client: &Client, emails: &[String]) -> anyhow::Result<()> {
+    if emails.is_empty() {
+        return Ok(());
+    }
+    if session.out.can_prompt()
+        && session.out.confirm(&escape(&format!("Invite {} now?", emails.join(", "))))?
+    {
+        invite::send(session, client, emails, false).await?;
+    } else {
+        session.out.note(&escape(&format!("to invite your team: pd user invite {}", emails.join(" "))));
+    }
+    Ok(())
 }
 
 /// The channels that have a provider, now or by the settings.
@@ -127,7 +180,7 @@ async fn provided_channels(
     client: &Client,
     settings: Option<&ServerSettings>,
 ) -> anyhow::Result<Vec<String>> {
-    let providers = client.one::<Status>(&Request::get("/status")).await?.into_inner().process.providers;
+    let providers = client.one(&endpoints::GET_STATUS.call()).await?.into_inner().process.providers;
     let mut channels: Vec<_> = providers.into_iter().map(|provider| provider.channel).collect();
     if let Some(deliver) = settings.map(ServerSettings::config).transpose()?.map(|config| config.deliver) {
         channels.extend(deliver.email.map(|_| "email".to_owned()));
@@ -161,7 +214,7 @@ async fn remember_routing_key(session: &mut Session, client: &Client, service: &
         return Ok(());
     }
     let id = crate::lookup::id(client, pd_base::kind::Kind::Service, service).await?;
-    let request = Request::get(format!("/services/{id}/integrations"));
+    let request = endpoints::LIST_INTEGRATIONS.call_at(&id);
     let integrations = client.many::<pd_wire::rest::integration::Integration>(&request).await?;
     let key = integrations.first().map(|it| Secret::new(&it.integration_key));
     machine::change_context(session, client, |context| context.routing_key = key)
@@ -174,16 +227,17 @@ async fn configure_server(
 ) -> anyhow::Result<()> {
     settings.write()?;
     if !machine::is_service(&settings.file) {
-        session.out.note("the configuration is written, and applies once you have restarted the server");
+        session.out.note("configuration saved; restart the server to apply it");
         return Ok(());
     }
     if !machine::restart_service() {
         settings.take_back()?;
         machine::restart_service();
-        let message = "the server does not start with the new configuration, so it has its old one again; no team was created";
-        return Err(CliError::refused(message, "`journalctl -u pd` shows why").into());
+        let message = "the server failed to start with the new configuration, so the previous one was restored; no \
+             team was created";
+        return Err(CliError::refused(message, "run `journalctl -u pd` for details").into());
     }
-    session.out.note("the configuration is written, and the server has restarted");
+    session.out.note("configuration saved and server restarted");
     let config = settings.config()?;
     machine::change_context(session, client, |context| context.urls = vec![machine::local_url(&config)])?;
     match &config.acme {
@@ -196,21 +250,22 @@ async fn configure_server(
 async fn wait_for_certificate(session: &mut Session, domain: &str) -> anyhow::Result<()> {
     let (client, began) = (session.client().await?, session.clock().monotonic());
     let problem = loop {
-        let process = client.one::<Status>(&Request::get("/status")).await?.into_inner().process;
+        let process = client.one(&endpoints::GET_STATUS.call()).await?.into_inner().process;
         if process.safeguards.is_some_and(|it| it.certificate_until.is_some()) {
-            session.out.note(&format!("the server has a certificate for {domain}"));
+            session.out.note(&format!("obtained a TLS certificate for {domain}"));
             return Ok(());
         }
         match process.hints.into_iter().find(|hint| hint.contains(domain)) {
             Some(hint) => break escape(&hint),
             None if session.clock().monotonic() - began > CERTIFICATE_TIMEOUT => {
-                break "there is no certificate yet".to_owned();
+                break "no TLS certificate has been issued yet".to_owned();
             }
             None => session.clock().sleep(Duration::from_secs(1)).await,
         }
     };
     session.out.warn(&format!(
-        "{problem}; {domain} must lead to this machine, with port 443 open. The server tries again"
+        "{problem}; make sure that {domain} resolves to this machine and port 443 is open. The server will \
+         keep retrying"
     ));
     Ok(())
 }
@@ -225,10 +280,12 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
         .chain(known.schedules.iter().flatten().map(|it| &it.name));
     let taken: Vec<_> = taken.chain(known.escalation_policies.iter().flatten().map(|it| &it.name)).collect();
     let name = ask(session, "1. What is your team called?", "ops", |it| unused(it, &taken))?;
-    let clock =
-        ask(session, "2. In which time zone?", time_args::local_zone().iana_name().unwrap_or("UTC"), |it| {
-            WallClock::of(Some(it), None, now)
-        })?;
+    let clock = ask(
+        session,
+        "2. What time zone is the team in?",
+        time_args::local_zone().iana_name().unwrap_or("UTC"),
+        |it| WallClock::of(Some(it), None, now),
+    )?;
     let zone = clock.zone_name()?;
     // Users who exist keep their rules, unless these reach only the console.
     let user = |typed: &str| {
@@ -242,45 +299,47 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
                 .unwrap_or(new)
         })
     };
-    let first = ask(session, "3. Who are you? Such as Ann <ann@example.org>:", "", user)?;
-    let first = ask(
-        session,
-        "4. What wakes you? The URL of an ntfy topic, or your telephone number:",
-        "e-mail",
-        |it| woken_by(first.clone(), it),
-    )?;
-    let others: Vec<User> = ask(session, "5. Who else takes turns? Addresses with commas:", "", |it| {
-        it.split([',', ';']).filter(|it| !it.trim().is_empty()).map(user).collect()
-    })?;
+    let first = ask(session, "3. What is your name and email? (e.g. Ann <ann@example.org>)", "", user)?;
+    let first =
+        ask(session, "4. How do you want to be paged? (ntfy topic URL or phone number)", "email", |it| {
+            woken_by(first.clone(), it)
+        })?;
+    let others: Vec<User> =
+        ask(session, "5. Who else is in the rotation? (comma-separated emails)", "", |it| {
+            it.split([',', ';']).filter(|it| !it.trim().is_empty()).map(user).collect()
+        })?;
     let person = first.clone();
     let users: Vec<_> =
         [first].into_iter().chain(others.into_iter().filter(|it| it.email != person.email)).collect();
     let emails: Vec<_> = users.iter().map(|it| it.email.clone()).collect();
-    let (turn, working_days) =
-        ask(session, "6. How long is a turn? week, day, working day, or such as 12h:", "week", turn)?;
+    let (turn, working_days) = ask(
+        session,
+        "6. How long is a shift? (week, day, working day, or a duration such as 12h)",
+        "week",
+        turn,
+    )?;
     let layer =
         ask(session, "7. When is the handoff?", if turn == WEEK { "monday 09:00" } else { "09:00" }, |it| {
             new_layer(emails.clone(), turn, it, &clock)
         })?;
-    let wait = ask(session, "8. After how long without an answer is the whole team paged?", "15m", seconds)?;
+    let wait = ask(
+        session,
+        "8. How long before an unacknowledged incident escalates to the whole team?",
+        "15m",
+        seconds,
+    )?;
     let taken: Vec<_> = known.services.iter().flatten().map(|it| &it.name).collect();
     let service =
         ask(session, "9. What is your first service called?", "production", |it| unused(it, &taken))?;
     let sender = ask(
         session,
-        "10. What sends its alerts? alertmanager, grafana, zabbix, datadog, …:",
+        "10. Where do its alerts come from? (alertmanager, grafana, zabbix, datadog, …)",
         "webhook",
         sender,
     )?;
 
-    let on_call = vec![Target { user: None, schedule: Some(name.clone()) }];
-    // A level has ten targets at most.
-    let everybody = emails
-        .chunks(10)
-        .map(|some| some.iter().map(|it| Target { user: Some(it.clone()), schedule: None }).collect());
-    let levels = [on_call]
+    let levels = [vec![Target::schedule(&name)], vec![Target::team(&name)]]
         .into_iter()
-        .chain(everybody)
         .map(|targets| Level { delay: length(wait), targets, ..Level::default() })
         .collect();
     let (teams, layers) = (Some(vec![name.clone()]), vec![Layer { working_days, ..layer }]);
@@ -330,7 +389,7 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
 fn unused(name: &str, taken: &[&String]) -> anyhow::Result<String> {
     if taken.iter().any(|it| it.to_lowercase() == name.to_lowercase()) {
         return Err(
-            CliError::usage(format!("`{}` exists already", escape(name)), "choose another name").into()
+            CliError::usage(format!("`{}` already exists", escape(name)), "choose another name").into()
         );
     }
     Ok(name.to_owned())
@@ -358,7 +417,7 @@ fn turn(answer: &str) -> anyhow::Result<(u64, bool)> {
 
 fn seconds(answer: &str) -> anyhow::Result<u64> {
     Ok(time_args::length(answer)
-        .map_err(|hint| CliError::usage(format!("`{}` is no duration", escape(answer)), hint))?
+        .map_err(|hint| CliError::usage(format!("invalid duration `{}`", escape(answer)), hint))?
         .as_secs())
 }
 
@@ -374,11 +433,11 @@ fn grouping(sender: IntegrationKind) -> Option<Grouping> {
 fn sender(answer: &str) -> anyhow::Result<IntegrationKind> {
     let kind: IntegrationKind = answer
         .parse()
-        .map_err(|hint| CliError::usage(format!("`{}` is no known sender", escape(answer)), hint))?;
+        .map_err(|hint| CliError::usage(format!("unknown alert source `{}`", escape(answer)), hint))?;
     if kind == IntegrationKind::Email {
         return Err(CliError::usage(
-            "mail needs an address of its own",
-            "choose another sender now, and see `pd integration add --help`",
+            "an email integration requires its own address",
+            "choose another alert source for now, and add email later (see `pd integration add --help`)",
         )
         .into());
     }

@@ -35,8 +35,8 @@ pub(crate) async fn edit_lines(
             return Ok(Exit::Ok);
         };
         let exit = session.report_error(&error);
-        if !session.out.can_prompt() || !session.out.confirm("Edit it again?")? {
-            session.out.note(&format!("your text is in {}", file.keep()?.1.display()));
+        if !session.out.can_prompt() || !session.out.confirm("Reopen the editor?")? {
+            session.out.note(&format!("your edits are saved in {}", file.keep()?.1.display()));
             return Ok(exit);
         }
     }
@@ -49,8 +49,11 @@ fn run_editor(path: &Path) -> anyhow::Result<()> {
     if status.is_ok_and(|status| status.success()) {
         return Ok(());
     }
-    Err(CliError::usage(format!("the editor `{editor}` has failed; nothing was done"), "set EDITOR to yours")
-        .into())
+    Err(CliError::usage(
+        format!("editor `{editor}` failed; no changes were made"),
+        "set VISUAL or EDITOR to a working editor",
+    )
+    .into())
 }
 
 async fn apply_file(
@@ -69,8 +72,8 @@ async fn apply_file(
     let asks = !yes && session.out.can_prompt();
     if asks {
         session.out.text(&apply::describe_plan(&plan))?;
-        if !session.out.confirm("Apply this?")? {
-            return Err(CliError::failed("nothing was done").into());
+        if !session.out.confirm("Apply these changes?")? {
+            return Err(CliError::failed("no changes were made").into());
         }
     }
     let done = super::submit(client, &files, Apply { expect: Some(plan.digest), ..how }).await?;

@@ -12,6 +12,7 @@ use pd_base::kind::Kind;
 use pd_client::Client;
 use pd_import::layers::length;
 use pd_wire::configuration::{Apply, Configuration, DurationValue, Plan, Rename};
+use pd_wire::endpoints::{APPLY, APPLY_WITHOUT_USERS};
 
 pub(crate) use self::editor::edit_lines;
 use crate::configuration::apply::{self, Files};
@@ -72,10 +73,10 @@ pub(crate) trait Fields: clap::Args {
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command<F: Fields> {
-    #[command(about = format!("Change {}", with_article(F::Object::KIND)))]
+    #[command(about = format!("Update {}", with_article(F::Object::KIND)))]
     #[command(after_long_help = format!("Examples:\n{}", F::EXAMPLES), mut_arg("object", takes(F::Object::KIND)))]
     Set {
-        /// Name or id
+        /// Name or ID
         object: String,
         /// New name
         #[arg(long, value_name = "NEW")]
@@ -89,11 +90,11 @@ pub(crate) enum Command<F: Fields> {
 }
 
 #[derive(Debug, clap::Args)]
-#[command(about = format!("Change {} in your editor", with_article(T::KIND)), long_about = None)]
+#[command(about = format!("Edit {} in your editor", with_article(T::KIND)), long_about = None)]
 #[command(after_long_help = format!("Examples:\n  $ pd {} edit shop", T::KIND.names().command.unwrap_or_default()))]
 #[command(mut_arg("object", takes(T::KIND)))]
 pub(crate) struct Edit<T: InFile> {
-    /// Name or id
+    /// Name or ID
     object: String,
     #[command(flatten)]
     consent: Consent,
@@ -129,8 +130,8 @@ impl<T: InFile> Edit<T> {
         let how = |edited: &mut Configuration| match T::LIST(edited).as_deref().map(<[T]>::to_vec) {
             Some(one) if one.len() == 1 && *edited == lines(one[0].clone()) => found.how(one[0].clone()),
             _ => Err(CliError::usage(
-                format!("the file must hold this one {}", T::KIND.names().label),
-                "`pd apply` takes more",
+                format!("the file must contain only this {}", T::KIND.names().label),
+                "use `pd apply` to change several objects at once",
             )
             .into()),
         };
@@ -156,14 +157,14 @@ impl<T: InFile> Found<T> {
         match all.pop() {
             Some(old) if all.is_empty() => Ok(Self { id: found.head.id.clone(), new: old.clone(), old }),
             Some(_) => {
-                let message = format!("several {} are called `{}`", plural.replace('_', " "), escape(name));
+                let message = format!("several {} are named `{}`", plural.replace('_', " "), escape(name));
                 Err(CliError::refused(
                     message,
-                    format!("change them together: `pd export --only {plural}`, then `pd apply`"),
+                    format!("edit the output of `pd export --only {plural}`, then run `pd apply`"),
                 )
                 .into())
             }
-            None => Err(CliError::failed("it has ended, or was deleted just now").into()),
+            None => Err(CliError::failed("nothing to edit: the object has expired or been deleted").into()),
         }
     }
 
@@ -184,7 +185,7 @@ impl<T: InFile> Found<T> {
         let is_renamed = name != T::NAME(&mut self.old.clone());
         if is_renamed && T::KIND == Kind::User {
             return Err(CliError::usage(
-                "another address would be another user",
+                "the email address identifies the user and cannot be edited here",
                 "change it with `pd user set --email`",
             )
             .into());
@@ -201,13 +202,13 @@ fn lines<T: InFile>(object: T) -> Configuration {
 }
 
 async fn submit(client: &Client, files: &Files, how: Apply) -> anyhow::Result<Plan> {
-    let path = if files.configuration.users.is_some() { apply::PATH } else { "/configuration/without_users" };
-    Ok(Plan { unnamed: Vec::new(), ..apply::submit(client, path, files, how).await? })
+    let endpoint = if files.configuration.users.is_some() { APPLY } else { APPLY_WITHOUT_USERS };
+    Ok(Plan { unnamed: Vec::new(), ..apply::submit(client, endpoint, files, how).await? })
 }
 
 fn show(session: &mut Session, plan: &Plan, dry_run: bool) -> anyhow::Result<Exit> {
     if plan.changes.is_empty() {
-        session.out.object("plan", plan, |_| "nothing changes".to_owned(), session.now())?;
+        session.out.object("plan", plan, |_| "no changes".to_owned(), session.now())?;
     } else {
         apply::show(session, plan, dry_run, session.now())?;
     }

@@ -18,16 +18,16 @@ pub(crate) struct Team {
     /// Description
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// Users who join, or get another role, with commas
+    /// Users to add, or whose role to change (comma-separated)
     #[arg(long, value_name = "USER", value_delimiter = ',')]
     add: Vec<String>,
-    /// Their role in the team [default for new members: responder]
+    /// Team role for the users in --add [default for new members: responder]
     #[arg(long, value_parser = ["manager", "responder", "observer"], requires = "add")]
     role: Option<String>,
-    /// Users who leave, with commas
+    /// Users to remove (comma-separated)
     #[arg(long, value_name = "USER", value_delimiter = ',')]
     remove: Vec<String>,
-    /// Send a test page so long before each shift; 0s: never
+    /// Send a test page this long before each shift (0s to disable)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     test_before_shift: Option<Duration>,
 }
@@ -44,7 +44,10 @@ impl Fields for Team {
         for user in lookup::file_names(client, Kind::User, &self.remove).await? {
             let place = members.iter().position(|it| it.user == user);
             members.remove(place.ok_or_else(|| {
-                CliError::not_found(format!("{} is no member", escape(&user)), "`pd team show` lists them")
+                CliError::not_found(
+                    format!("{} is not a member of this team", escape(&user)),
+                    "run `pd team show` to list its members",
+                )
             })?);
         }
         for user in lookup::file_names(client, Kind::User, &self.add).await? {
@@ -62,19 +65,32 @@ impl Fields for Team {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TeamChannel {
-    /// Address: an id, a URL or an e-mail address
+    /// Destination: a channel ID, URL or email address
     #[arg(long, allow_hyphen_values = true)]
     address: Option<String>,
-    /// Its type, if the new address has another
+    /// Channel type, if the new address is of a different type
     #[arg(long = "type", value_name = "TYPE", requires = "address")]
     kind: Option<String>,
+    /// Announce each handoff of these schedules, replacing the current list (comma-separated; '' for none)
+    #[arg(long, value_name = "SCHEDULE", value_delimiter = ',')]
+    handoffs: Option<Vec<String>>,
 }
 
 impl Fields for TeamChannel {
     type Object = file::TeamChannel;
-    const EXAMPLES: &'static str = "  $ pd channel set ops --address C034EF5GH";
+    const EXAMPLES: &'static str =
+        "  $ pd channel set ops --address C034EF5GH\n  $ pd channel set ops --handoffs primary,secondary";
 
-    async fn change(self, channel: &mut file::TeamChannel, _: &Session, _: &Client) -> anyhow::Result<()> {
+    async fn change(
+        self,
+        channel: &mut file::TeamChannel,
+        _: &Session,
+        client: &Client,
+    ) -> anyhow::Result<()> {
+        if let Some(mut schedules) = self.handoffs {
+            schedules.retain(|name| !name.trim().is_empty());
+            channel.handoffs = lookup::file_names(client, Kind::Schedule, &schedules).await?;
+        }
         set(&mut channel.address, self.address);
         set(&mut channel.kind, self.kind);
         Ok(())
@@ -89,7 +105,7 @@ pub(crate) struct Schedule {
     /// Time zone, such as Europe/Berlin
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
-    /// All teams that own it, with commas
+    /// Replace the owning teams (comma-separated)
     #[arg(long, value_name = "TEAM", value_delimiter = ',')]
     team: Vec<String>,
 }
@@ -111,10 +127,10 @@ pub(crate) struct Policy {
     /// Description
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// How often all levels are repeated
+    /// Number of times to repeat the policy
     #[arg(long, value_name = "NUMBER")]
     repeat: Option<u8>,
-    /// All teams that own it, with commas
+    /// Replace the owning teams (comma-separated)
     #[arg(long, value_name = "TEAM", value_delimiter = ',')]
     team: Vec<String>,
 }

@@ -22,19 +22,19 @@ pub(crate) struct Service {
     /// Escalation policy
     #[arg(long, value_name = "POLICY")]
     policy: Option<String>,
-    /// Urgency of its incidents: high, low, or severity (from the event)
+    /// Incident urgency: high, low, or severity (based on the event's severity)
     #[arg(long, value_parser = ["high", "low", "severity"])]
     urgency: Option<String>,
-    /// Group alerts with equal fields, such as source,class; `time` groups all, `none` no longer
+    /// Group alerts by these fields, such as source,class; `time` groups all alerts, `none` disables grouping
     #[arg(long, value_name = "FIELDS", value_delimiter = ',')]
     group_by: Vec<String>,
-    /// Group for this long; 0s: by time until the incident is resolved, by fields for a day
+    /// Grouping window; 0s means until the incident is resolved (by time) or one day (by fields)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     group_within: Option<Duration>,
-    /// Page again if nothing happens for this long after an acknowledgement; 0s: never
+    /// Page again if an acknowledged incident is idle for this long (0s to disable)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     unack_after: Option<Duration>,
-    /// Resolve incidents that stay open for this long; 0s: never
+    /// Auto-resolve incidents that stay open for this long (0s to disable)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     resolve_after: Option<Duration>,
 }
@@ -64,7 +64,10 @@ impl Fields for Service {
         match (&mut service.grouping, self.group_within) {
             (Some(grouping), within) => set_duration(&mut grouping.within, within),
             (None, Some(_)) => {
-                anyhow::bail!(crate::error::CliError::usage("this service groups nothing", "add --group-by"))
+                anyhow::bail!(crate::error::CliError::usage(
+                    "alert grouping is not enabled for this service",
+                    "enable it with --group-by"
+                ))
             }
             (None, None) => {}
         }
@@ -74,22 +77,22 @@ impl Fields for Service {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Heartbeat {
-    /// Expected time between two pings
+    /// Expected interval between pings
     #[arg(long, value_name = "DURATION", value_parser = length, conflicts_with_all = ["cron", "zone"])]
     period: Option<Duration>,
-    /// When pings are expected, instead of a period
+    /// Cron expression for the expected pings, instead of a period
     #[arg(long, value_name = "EXPRESSION")]
     cron: Option<String>,
-    /// Time zone of that expression
+    /// Time zone for the cron expression
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
-    /// How late a ping may be
+    /// Grace period for late pings
     #[arg(long, value_name = "DURATION", value_parser = length)]
     grace: Option<Duration>,
-    /// How long a run may take; 0s: any time
+    /// Maximum duration of a run (0s for no limit)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     max_runtime: Option<Duration>,
-    /// Whether missing pings page nobody for now
+    /// Pause the heartbeat, so that missed pings page no one
     #[arg(long, value_name = "yes|no", value_parser = clap::builder::BoolishValueParser::new(), hide_possible_values = true)]
     paused: Option<bool>,
 }
@@ -116,13 +119,13 @@ impl Fields for Heartbeat {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Window {
-    /// All its services, with commas
+    /// Replace the affected services (comma-separated)
     #[arg(long, value_name = "SERVICE", value_delimiter = ',')]
     service: Vec<String>,
-    /// Start of a single window
+    /// Start time of a one-time window
     #[arg(long, value_name = "TIME")]
     from: Option<String>,
-    /// Its end: a time, or how long from now
+    /// End time, or a duration from now
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
     #[command(flatten)]
@@ -161,16 +164,16 @@ impl Fields for Window {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Webhook {
-    /// URL that gets the events
+    /// URL to send events to
     #[arg(long, value_name = "URL")]
     address: Option<String>,
-    /// All events that it gets, with commas
+    /// Replace the subscribed events (comma-separated)
     #[arg(long, value_name = "EVENTS", value_delimiter = ',')]
     event: Vec<String>,
-    /// Only incidents of this service
+    /// Only send events for this service's incidents
     #[arg(long, value_name = "SERVICE", conflicts_with = "team")]
     service: Option<String>,
-    /// Only incidents of this team
+    /// Only send events for this team's incidents
     #[arg(long, value_name = "TEAM")]
     team: Option<String>,
 }
@@ -181,16 +184,11 @@ impl Fields for Webhook {
 
     async fn change(self, webhook: &mut WebhookInFile, _: &Session, client: &Client) -> anyhow::Result<()> {
         set(&mut webhook.url, self.address);
-        let event = |name: &String| {
-            if name.contains('.') && name.starts_with("incident") {
-                name.clone()
-            } else {
-                format!("incident.{name}")
-            }
-        };
         set(
             &mut webhook.events,
-            (!self.event.is_empty()).then(|| Some(self.event.iter().map(event).collect())),
+            (!self.event.is_empty()).then(|| {
+                Some(self.event.iter().map(|name| crate::services::webhook::full_name(name)).collect())
+            }),
         );
         if self.service.is_some() || self.team.is_some() {
             (webhook.service, webhook.team) = (
@@ -204,10 +202,10 @@ impl Fields for Webhook {
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Forward {
-    /// URL of the receiver; a new one needs the key again
+    /// Destination URL; changing it requires providing the key again
     #[arg(long, value_name = "URL")]
     address: Option<String>,
-    /// File with its key; `-` reads standard input
+    /// File containing the destination's key; `-` reads standard input
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
 }

@@ -1,30 +1,31 @@
 //! `pd ack`: acknowledges incidents.
 
 use super::bulk::{self, Bulk};
-use super::change_status::{self, TargetStatus};
+use super::change_status::{self, BulkResult, TargetStatus};
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::session::{Session, incident_names};
 
 const EXAMPLES: &str = "\
 Examples:
-  By number, id or dedup key:
+  By number, ID or dedup key:
   $ pd ack 12
+  $ pd ack 4-15
   $ pd ack 12 Q1A2B3C4D5E6F7 disk-db-1
 
   All triggered incidents:
   $ pd ack --all
 
-  All incidents of one service, without a prompt:
+  All of a service's incidents, without a prompt:
   $ pd ack --service database --all -y";
 
 /// Acknowledge incidents
 ///
-/// Stops their escalation: nobody else is paged.
+/// Stops escalation, so no one else is paged.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Exit with 3 if all were already acknowledged
+    /// Exit with code 3 if all incidents were already acknowledged
     #[arg(long)]
     error_unchanged: bool,
     #[command(flatten)]
@@ -35,7 +36,8 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if args.bulk.all {
-        return bulk::run(session, TargetStatus::Acknowledged, args.bulk, args.dry.is_set()).await;
+        return bulk::run(session, TargetStatus::Acknowledged, args.bulk, BulkResult::new(args.dry.is_set()))
+            .await;
     }
     let names = incident_names(args.bulk.incidents)?;
     change_status::change_by_name(

@@ -1,10 +1,11 @@
 //! Finds incidents and changes their status, for `pd ack`, `pd resolve`, `pd snooze` and `pd unack`.
 
 use futures_util::StreamExt as _;
+use pd_base::time::Timestamp;
 use pd_client::{Client, Typed};
 use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
 
-use super::view;
+use super::{notified, selection, view};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit, report};
 use crate::output::TimeFormat;
@@ -18,8 +19,8 @@ const CONCURRENT_LOOKUPS: usize = 8;
 pub(crate) enum TargetStatus {
     Acknowledged,
     Resolved,
-    /// Acknowledged for this many seconds.
-    Snoozed(u64),
+    /// Acknowledged for this many seconds, or until the exact time if the user gave one.
+    Snoozed(u64, Option<Timestamp>),
     /// Neither acknowledged nor snoozed.
     Triggered,
 }
@@ -29,7 +30,7 @@ impl TargetStatus {
         match self {
             Self::Acknowledged => "acknowledged",
             Self::Resolved => "resolved",
-            Self::Snoozed(_) => "snoozed",
+            Self::Snoozed(..) => "snoozed",
             Self::Triggered => "triggered",
         }
     }
@@ -38,8 +39,8 @@ impl TargetStatus {
         match self {
             Self::Acknowledged => "acknowledge",
             Self::Resolved => "resolve",
-            Self::Snoozed(_) => "snooze",
-            Self::Triggered => "cancel the acknowledgement of",
+            Self::Snoozed(..) => "snooze",
+            Self::Triggered => "unacknowledge",
         }
     }
 
@@ -50,14 +51,29 @@ impl TargetStatus {
         ids: &[&str],
         if_open: bool,
     ) -> Result<Vec<Typed<Incident>>, pd_client::Error> {
+        self.submit_with_note(client, ids, if_open, None).await
+    }
+
+    /// As [`Self::submit`], with a note on how the incidents were resolved.
+    pub(crate) async fn submit_with_note(
+        self,
+        client: &Client,
+        ids: &[&str],
+        if_open: bool,
+        resolution: Option<&str>,
+    ) -> Result<Vec<Typed<Incident>>, pd_client::Error> {
         let status = match self {
-            Self::Snoozed(seconds) => return client.snooze_incidents(ids, seconds, if_open).await,
+            Self::Snoozed(seconds, until) => {
+                return client.snooze_incidents(ids, seconds, until, if_open).await;
+            }
             Self::Acknowledged => IncidentStatus::Acknowledged,
             Self::Resolved => IncidentStatus::Resolved,
             Self::Triggered => IncidentStatus::Triggered,
         };
         let if_open = if_open && !client.target().is_pagerduty();
-        let fields = IncidentUpdate { status: Some(status), if_open, ..IncidentUpdate::default() };
+        let resolution = resolution.map(str::to_owned);
+        let fields =
+            IncidentUpdate { status: Some(status), if_open, resolution, ..IncidentUpdate::default() };
         client.change_incidents(&ids.iter().map(|id| update_of(id, fields.clone())).collect::<Vec<_>>()).await
     }
 
@@ -66,7 +82,7 @@ impl TargetStatus {
             (Self::Acknowledged, Some(IncidentStatus::Acknowledged))
             | (Self::Resolved, Some(IncidentStatus::Resolved))
             | (Self::Triggered, Some(IncidentStatus::Triggered)) => StatusCheck::Unchanged,
-            (Self::Acknowledged | Self::Snoozed(_) | Self::Triggered, Some(IncidentStatus::Resolved)) => {
+            (Self::Acknowledged | Self::Snoozed(..) | Self::Triggered, Some(IncidentStatus::Resolved)) => {
                 StatusCheck::AlreadyResolved
             }
             _ => StatusCheck::Change,
@@ -88,7 +104,7 @@ enum StatusCheck {
 /// The incidents that a command changes.
 #[derive(Debug, clap::Args)]
 pub(crate) struct IncidentArgs {
-    /// Numbers, ids or dedup keys; `-` reads them from standard input, one a line
+    /// Incident numbers, ranges such as 4-15, IDs or dedup keys; `-` reads them from standard input, one per line
     #[arg(value_name = "INCIDENT", required = true)]
     pub(crate) incidents: Vec<String>,
     #[command(flatten)]
@@ -99,6 +115,8 @@ pub(crate) struct IncidentArgs {
 pub(crate) struct BulkResult {
     /// Print changes without making them.
     pub(crate) dry_run: bool,
+    /// The note to resolve with.
+    pub(crate) resolution: Option<String>,
     /// Changed incidents, in their new state.
     pub(crate) done: Vec<Typed<Incident>>,
     /// Incidents that already had the status.
@@ -204,11 +222,10 @@ pub(crate) async fn change_by_name(
 ) -> anyhow::Result<Exit> {
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let client = session.client().await?;
-    let found = find_all(&client, &names).await;
+    let found = selection::find(session, &client, names).await?;
     let mut result = BulkResult::new(dry_run);
-    let found = names.into_iter().zip(found).collect();
     change_all(session, &client, goal, found, &mut result).await;
-    print(session, &result, goal)?;
+    print(session, &client, &result, goal).await?;
     Ok(result.exit(error_unchanged, false))
 }
 
@@ -229,12 +246,15 @@ pub(crate) async fn change_all(
                 if open.iter().chain(&result.unchanged).any(|other| other.head.id == incident.head.id) => {}
             Ok(incident) => match goal.check(&incident) {
                 StatusCheck::Change => open.push(incident),
+                StatusCheck::Unchanged if joins_by_acknowledging(client, goal, &incident).await => {
+                    open.push(incident)
+                }
                 StatusCheck::Unchanged => result.unchanged.push(incident),
                 StatusCheck::AlreadyResolved => {
                     result.record_failure(
                         session,
                         &name,
-                        CliError::failed(format!("{name} is resolved already")),
+                        CliError::failed(view::already_resolved(&incident)),
                     );
                 }
             },
@@ -248,13 +268,29 @@ pub(crate) async fn change_all(
     if ids.is_empty() {
         return;
     }
-    let submit = async |ids: &[&str]| goal.submit(client, ids, false).await;
+    let resolution = result.resolution.clone();
+    let submit = async |ids: &[&str]| goal.submit_with_note(client, ids, false, resolution.as_deref()).await;
     if let Err(error) = result.change(session, &ids, |id| id, submit).await {
         result.record_failure(session, &view::numbers(&open), error);
     }
 }
 
-pub(crate) fn print(session: &mut Session, result: &BulkResult, goal: TargetStatus) -> anyhow::Result<()> {
+/// A requested responder joins by acknowledging, even if someone else already has.
+async fn joins_by_acknowledging(client: &Client, goal: TargetStatus, incident: &Incident) -> bool {
+    let pending = || incident.incidents_responders.iter().filter(|responder| responder.state == "pending");
+    if !matches!(goal, TargetStatus::Acknowledged) || pending().next().is_none() {
+        return false;
+    }
+    let me = crate::lookup::id(client, pd_base::kind::Kind::User, "me").await;
+    me.is_ok_and(|me| pending().any(|responder| responder.user.id == me))
+}
+
+pub(crate) async fn print(
+    session: &mut Session,
+    client: &Client,
+    result: &BulkResult,
+    goal: TargetStatus,
+) -> anyhow::Result<()> {
     let now = session.now();
     if !session.out.is_prose() {
         let all: Vec<_> = result.done.iter().chain(&result.unchanged).cloned().collect();
@@ -266,9 +302,17 @@ pub(crate) fn print(session: &mut Session, result: &BulkResult, goal: TargetStat
         text += &format!("would {} {}\n", goal.verb(), view::headline(incident));
     }
     for incident in result.done.iter().filter(|_| !result.dry_run) {
-        let until = incident.snoozed_until.as_ref().filter(|_| matches!(goal, TargetStatus::Snoozed(_)));
+        let until = incident.snoozed_until.as_ref().filter(|_| matches!(goal, TargetStatus::Snoozed(..)));
         let until = until.map(|until| format!(" until {}", time_args::zoned_time(until))).unwrap_or_default();
-        text += &format!("{} {}{until}\n", goal.status(), view::headline(incident));
+        let did = if matches!(goal, TargetStatus::Triggered) { "unacknowledged" } else { goal.status() };
+        text += &format!("{did} {}{until}\n", view::headline(incident));
+        if result.done.len() <= notified::REPORTS_MAX {
+            match goal {
+                TargetStatus::Resolved => text += &notified::resolution(session, client, incident).await,
+                TargetStatus::Triggered => text += &notified::pages(session, client, incident).await,
+                TargetStatus::Acknowledged | TargetStatus::Snoozed(..) => {}
+            }
+        }
     }
     for incident in &result.unchanged {
         text += &format!("{}: {}\n", view::headline(incident), describe_unchanged(incident, goal, &moment));
@@ -297,7 +341,7 @@ mod tests {
             ("cannot reach http://127.0.0.1:41123: connection refused", "11", false),
             ("cannot reach http://127.0.0.1:11: connection refused", "11", false),
             ("cannot reach http://127.0.0.1:80: connection refused", "1", false),
-            ("11 is resolved already", "11", true),
+            ("11 is already resolved", "11", true),
             ("no incident `queue`", "queue", true),
             ("no incident #11", "11", true),
             ("the queues are full", "queue", false),

@@ -1,6 +1,7 @@
 //! `pd explain`: explains why users were or were not paged.
 
-use pd_client::{Request, times};
+use pd_client::times;
+use pd_wire::endpoints;
 use pd_wire::rest::analysis::Explanation;
 
 use crate::error::Exit;
@@ -15,12 +16,13 @@ Examples:
 
 /// Explain why users were or were not paged
 ///
-/// For paged users: the level, schedule and layer, the notification rule, and the result of each message. For others:
-/// that they were not on call, that it was not their turn, or what had stopped the escalation.
+/// For each paged user, shows the level, schedule, layer and notification rule, and the result of each notification.
+/// For other users, shows why they were not paged: they were not on call, they were not next in line, or escalation
+/// stopped before it reached them.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Number, id or dedup key of the incident
+    /// Incident number, ID or dedup key
     #[arg(value_name = "INCIDENT")]
     incident: String,
 }
@@ -28,8 +30,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/explanation", incident.head.id);
-    let explanation = client.one::<Explanation>(&Request::get(path)).await?;
+    let explanation = client.one(&endpoints::EXPLAIN_INCIDENT.call_at(&incident.head.id)).await?;
     let now = session.now();
     session.out.object("explanation", &explanation, |moment| describe(&explanation, moment), now)?;
     Ok(Exit::Ok)

@@ -55,6 +55,9 @@ pub(crate) enum ConnectionChange {
     },
     /// The server has no stream, so it is polled.
     Polling,
+    /// The server is buffering events, which are not incidents yet.
+    DatabaseDown,
+    DatabaseBack,
 }
 
 impl ConnectionChange {
@@ -62,12 +65,18 @@ impl ConnectionChange {
         match self {
             Self::Offline { since, reason } => {
                 let since = time_args::local_time(*since, now);
-                format!("offline since {since}: {}; trying again", escape(reason))
+                format!("offline since {since}: {}; retrying", escape(reason))
             }
-            Self::Online { since } => format!("online again after {} s", now.since(*since).as_secs()),
+            Self::Online { since } => format!("reconnected after {}s", now.since(*since).as_secs()),
             Self::Polling => {
                 let seconds = POLL_INTERVAL.as_secs();
-                format!("this server has no event stream: polling it every {seconds} seconds")
+                format!("this server has no event stream; polling every {seconds} seconds")
+            }
+            Self::DatabaseDown => {
+                "the server cannot reach its database; run `pd status` to see the buffered alerts".to_owned()
+            }
+            Self::DatabaseBack => {
+                "the database is back, and the buffered alerts have been replayed".to_owned()
             }
         }
     }
@@ -92,6 +101,8 @@ pub(crate) struct Updates {
     filter: UpdateFilter,
     source: Source,
     away: Option<Timestamp>,
+    /// Whether the server last reported events in its outage buffer.
+    is_buffering: bool,
     ready: VecDeque<Update>,
     /// Start of the updates, by the server's clock.
     began: Option<Timestamp>,
@@ -106,6 +117,7 @@ impl Updates {
             filter: wanted,
             source,
             away: None,
+            is_buffering: false,
             ready: VecDeque::new(),
             began: None,
         }
@@ -158,10 +170,19 @@ impl Updates {
             Change::LogEntry(entry) => {
                 (self.filter.entries && is_wanted(&entry.incident.id)).then_some(Update::Entry(entry))
             }
+            Change::Status(status) => {
+                let is_buffering = status.process.buffer.as_ref().is_some_and(|buffer| buffer.events > 0);
+                let change = if is_buffering {
+                    ConnectionChange::DatabaseDown
+                } else {
+                    ConnectionChange::DatabaseBack
+                };
+                (std::mem::replace(&mut self.is_buffering, is_buffering) != is_buffering)
+                    .then(|| change.into())
+            }
             Change::IncidentGone(_)
             | Change::Oncalls(_)
             | Change::Services(_)
-            | Change::Status(_)
             | Change::Traffic(_)
             | Change::Other(_) => None,
         };

@@ -1,9 +1,8 @@
 //! `pd link`: adds a link to an incident.
 
-use http::Method;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::link::{Link, LinkCreate};
-use serde_json::json;
+use pd_wire::rest::link::LinkCreate;
 
 use super::view;
 use crate::dry_run::DryRun;
@@ -19,15 +18,15 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Its number, id or dedup key
+    /// Incident number, ID or dedup key
     #[arg(value_name = "INCIDENT")]
     incident: String,
-    /// URL, http or https
+    /// HTTP or HTTPS URL
     #[arg(value_name = "URL")]
     href: String,
     /// Link text
-    #[arg(value_name = "TEXT", default_value = "")]
-    text: String,
+    #[arg(value_name = "TEXT")]
+    text: Vec<String>,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -35,14 +34,18 @@ pub(crate) struct Args {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/links", incident.head.id);
-    let new = LinkCreate { href: args.href, text: args.text };
-    let what = format!("link {} to {}", escape(&new.href), view::headline(&incident));
+    let new = LinkCreate { href: args.href, text: args.text.join(" ") };
+    let what = format!("add link {} to {}", escape(&new.href), view::headline(&incident));
     if let Some(exit) = args.dry.report(session, "link", &new, &what)? {
         return Ok(exit);
     }
-    let link = client.submit::<Link>(Method::POST, &path, json!(One(new))).await?;
+    let link = client.submit(endpoints::CREATE_LINK.send_to(&incident.head.id, One(new))).await?;
     let now = session.now();
-    session.out.object("link", &link, |_| format!("linked to {}", view::headline(&incident)), now)?;
+    session.out.object(
+        "link",
+        &link,
+        |_| format!("added a link to {}: {}", view::headline(&incident), escape(&link.href)),
+        now,
+    )?;
     Ok(Exit::Ok)
 }

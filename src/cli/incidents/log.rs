@@ -1,7 +1,10 @@
 //! `pd log`: an incident's timeline.
 
-use pd_client::{Client, Listed, Request, Typed};
+use pd_client::{Client, Listed, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::{endpoints, param};
 
 use super::follow::{self, SeenIds, Update, UpdateFilter, Updates};
 use super::view;
@@ -14,10 +17,10 @@ Examples:
   $ pd log 12
   $ pd log disk-db-1 -o jsonl
 
-  Follow it:
+  Follow new entries:
   $ pd log 12 -f
 
-  Follow all incidents, for a program:
+  Follow all incidents, as JSON Lines:
   $ pd log -f -o jsonl";
 
 /// Default limits of entries: of one incident, and of all.
@@ -46,13 +49,13 @@ fn incident_number(entry: &LogEntry) -> &str {
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Its number, id or dedup key; --follow works without one, for all incidents
+    /// Incident number, ID or dedup key; omit it with --follow to follow all incidents
     #[arg(value_name = "INCIDENT", required_unless_present = "follow")]
     incident: Option<String>,
     /// Follow new entries until Ctrl-C
     #[arg(short, long)]
     follow: bool,
-    /// Maximum number of latest entries [default: 1000 of an incident, 10 of all]
+    /// Number of recent entries to show [default: 1000 for one incident, 10 for all incidents]
     #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     limit: Option<u32>,
 }
@@ -73,7 +76,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     session.out.allow_pager();
     session.out.list("log_entry", &log.items, &view::TIMELINE_COLUMNS, session.now())?;
     if log.more {
-        session.out.note("there are earlier ones: give a higher --limit");
+        session.out.note("older entries are not shown; increase --limit to see them");
     }
     Ok(Exit::Ok)
 }
@@ -87,10 +90,10 @@ pub(crate) async fn latest(
     client.list(&request(id), limit).await
 }
 
-fn request(id: Option<&str>) -> Request {
+pub(super) fn request(id: Option<&str>) -> Call<Paged<LogEntry>> {
     match id {
-        Some(id) => Request::get(format!("/incidents/{id}/log_entries")),
-        None => Request::get("/log_entries"),
+        Some(id) => endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(id),
+        None => endpoints::LIST_LOG_ENTRIES.call(),
     }
 }
 
@@ -144,7 +147,7 @@ impl PrintedEntries {
     ) -> Result<Vec<Typed<LogEntry>>, pd_client::Error> {
         let mut listed = match &self.newest {
             None => latest(client, id, limit).await?,
-            Some(newest) => client.list(&request(id).with("since", newest), MISSED_MAX).await?,
+            Some(newest) => client.list(&request(id).with(param::SINCE, newest), MISSED_MAX).await?,
         };
         listed.items.reverse();
         Ok(listed.items)

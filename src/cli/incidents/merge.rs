@@ -1,24 +1,27 @@
 //! `pd merge`: merges incidents into one.
 
-use http::Method;
-use pd_wire::rest::incident::Incident;
-use serde_json::json;
+use pd_wire::endpoints;
+use pd_wire::rest::incident::{Incident, IncidentStatus, Merge};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::status_update::Subscriber;
 
-use super::change_status::{self, IncidentArgs};
-use super::view;
+use super::change_status::IncidentArgs;
+use super::{notified, responder, selection, view};
 use crate::error::Exit;
+use crate::output::escape;
 use crate::session::{Session, incident_names};
 
 const EXAMPLES: &str = "\
 Examples:
-  Move the alerts of 13 and 14 to 12, and resolve 13 and 14:
+  Move the alerts from incidents 13 and 14 to 12, and resolve 13 and 14:
   $ pd merge 13 14 --into 12
 
   $ pd merge 13 14 --into 12 --dry-run";
 
 /// Merge incidents into one
 ///
-/// Moves the alerts of the other incidents into it, and resolves them.
+/// Moves the alerts, subscribers, responders and highest priority to the target incident, and resolves the source
+/// incidents.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -33,22 +36,72 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let names = incident_names(args.of.incidents)?;
     let client = session.client().await?;
     let into = client.find_incident(&args.into).await?;
-    let mut found = Vec::new();
-    for source in change_status::find_all(&client, &names).await {
-        found.push(source?);
-    }
+    let found = selection::find_every(session, &client, names).await?;
     let what = format!("merge {} into {}", view::numbers(&found), view::headline(&into));
     if let Some(exit) = args.of.dry.report(session, "incident", &into, &what)? {
         return Ok(exit);
     }
-    let sources: Vec<_> =
-        found.iter().map(|source| json!({"id": source.head.id, "type": "incident_reference"})).collect();
-    let count = sources.len();
-    let path = format!("/incidents/{}/merge", into.head.id);
-    let body = json!({"source_incidents": sources});
-    let merged = client.submit::<Incident>(Method::PUT, &path, body).await?;
-    let now = session.now();
-    let describe = |_: &_| format!("merged {count} into {}", view::headline(&merged));
-    session.out.object("incident", &merged, describe, now)?;
+    let is_prose = session.out.is_prose();
+    let subscribers = async || if is_prose { notified::subscribers(&client, &into).await } else { None };
+    let old_subscribers = subscribers().await;
+    let source_incidents = found.iter().map(|source| ReferenceInput::incident(&source.head.id)).collect();
+    let merged =
+        client.submit(endpoints::MERGE_INCIDENTS.send_to(&into.head.id, Merge { source_incidents })).await?;
+
+    // The server accepts a resolved source only if it was already merged into this incident.
+    let count = found.iter().filter(|source| source.status != IncidentStatus::Resolved).count();
+    let headline = view::headline(&merged);
+    let text = if count == 0 {
+        format!("{}: already merged into {headline}; nothing changed", view::numbers(&found))
+    } else {
+        let mut lines = vec![format!("merged {} into {headline}", view::count_of(count, "incident"))];
+        lines.extend(carried_over(&into, &merged));
+        lines.extend(
+            old_subscribers.zip(subscribers().await).and_then(|(old, new)| new_subscribers(&old, new)),
+        );
+        let mut text = lines.join("\n  carried over ");
+        if into.status != merged.status {
+            text += "\n  triggered again, because nobody had acknowledged a more important incident in the merge\n";
+            text += &notified::pages(session, &client, &merged).await;
+        }
+        text
+    };
+    session.out.object("incident", &merged, |_| text, session.now())?;
     Ok(Exit::Ok)
+}
+
+fn carried_over(before: &Incident, after: &Incident) -> Vec<String> {
+    let mut parts = Vec::new();
+    let alerts = after.alert_counts.all.saturating_sub(before.alert_counts.all);
+    if alerts > 0 {
+        parts.push(view::count_of(alerts, "alert"));
+    }
+    if let Some(priority) = after.priority.as_ref().filter(|_| before.priority != after.priority) {
+        parts.push(format!("priority {}", escape(&priority.name)));
+    }
+    if before.urgency != after.urgency {
+        parts.push(format!("{} urgency", after.urgency.as_str()));
+    }
+    if let Some(lead) = after.lead.as_ref().filter(|_| before.lead.is_none()) {
+        parts.push(format!("lead: {}", escape(lead.name())));
+    }
+    if let Some(bridge) = after.conference_bridge.as_ref().filter(|_| before.conference_bridge.is_none()) {
+        parts.push(format!("bridge: {}", escape(&bridge.to_string())));
+    }
+    let responders = responder::changed(before, after);
+    if !responders.is_empty() {
+        parts.push(format!(
+            "responders: {}",
+            notified::names(responders.iter().map(|responder| &responder.user))
+        ));
+    }
+    parts
+}
+
+fn new_subscribers(old: &[Subscriber], mut new: Vec<Subscriber>) -> Option<String> {
+    new.retain(|subscriber| !old.contains(subscriber));
+    let names = notified::list(
+        new.into_iter().map(|subscriber| subscriber.summary.unwrap_or(subscriber.subscriber_id)),
+    );
+    (!names.is_empty()).then(|| format!("subscribers: {names}"))
 }

@@ -1,8 +1,9 @@
 //! `pd message preview`: shows what messages about an incident say.
 
-use pd_client::{Request, Typed};
+use pd_client::Typed;
 use pd_domain::channel::Channel;
 use pd_wire::rest::message_preview::MessagePreview;
+use pd_wire::{endpoints, param};
 
 use crate::error::Exit;
 use crate::output::escape_lines;
@@ -14,7 +15,7 @@ Examples:
   $ pd message preview 12 --channel sms
   $ pd message preview 12 --channel email --jq '.[0].body' > mail.html";
 
-/// Show what messages say
+/// Preview notifications
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -26,17 +27,17 @@ enum Command {
     Preview(Preview),
 }
 
-/// Show the messages that you would get about an incident
+/// Preview the notifications you would get for an incident
 ///
-/// Nothing is sent. The texts are those of real messages, with links that work. Channels that are not set up are shown,
-/// too.
+/// Nothing is sent. The previews match the real notifications and contain working links. Channels that are not
+/// configured are included.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 struct Preview {
-    /// Number, id or dedup key of the incident
+    /// Incident number, ID or dedup key
     #[arg(value_name = "INCIDENT")]
     incident: String,
-    /// Only this channel, such as sms or email; repeatable
+    /// Filter by channel, such as sms or email (repeatable)
     #[arg(long, value_name = "CHANNEL", value_parser = channel)]
     channel: Vec<Channel>,
 }
@@ -49,9 +50,11 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let Command::Preview(args) = args.command;
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/message_preview", incident.head.id);
     let channels = args.channel.iter().map(|channel| channel.name());
-    let request = channels.fold(Request::get(path), |request, channel| request.with("channel", channel));
+    let request = channels
+        .fold(endpoints::PREVIEW_MESSAGES.call_at(&incident.head.id), |request, channel| {
+            request.with(param::CHANNEL, channel)
+        });
     let previews = client.many::<MessagePreview>(&request).await?;
     let now = session.now();
     session.out.object("message_previews", &previews, |_| describe(&previews), now)?;

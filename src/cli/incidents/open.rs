@@ -2,15 +2,14 @@
 
 use std::process::{Command, Stdio};
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_base::platform;
-use pd_client::{Client, Request};
+use pd_client::Client;
+use pd_wire::endpoints;
 use pd_wire::rest::incident::Incident;
-use pd_wire::rest::sign_in::SignInCode;
 use serde_json::json;
 
-use super::change_status;
+use super::selection;
 use super::view;
 use crate::error::{CliError, Exit};
 use crate::lookup;
@@ -27,17 +26,17 @@ Examples:
 
 const PAGES_MAX: usize = 10;
 
-/// Open the app or incidents in the browser
+/// Open the web app or incidents in a browser
 ///
-/// Uses the program in BROWSER, or the desktop's browser. Without one, prints the URLs. The app opens signed in, also for a
-/// single incident. The URLs that are printed for incidents only show them, and can be passed on.
+/// Uses $BROWSER or the default browser, and prints the URLs if neither is available. Opening the web app or a single
+/// incident signs you in. Printed incident URLs are read-only and can be shared.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Numbers, ids or dedup keys; `-` reads them from standard input, one a line
+    /// Incident numbers, IDs or dedup keys; `-` reads them from standard input, one per line
     #[arg(value_name = "INCIDENT")]
     incidents: Vec<String>,
-    /// Print the URLs instead
+    /// Print the URLs instead of opening them
     #[arg(long)]
     print: bool,
 }
@@ -47,15 +46,10 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         return open_app(session, args.print).await;
     }
     let names = incident_names(args.incidents)?;
-    if names.len() > PAGES_MAX && !args.print {
-        let message = format!("{} pages are more than a browser should open at once", names.len());
-        return Err(CliError::usage(message, "--print prints their addresses").into());
-    }
+    check_count(names.len(), args.print)?;
     let client = session.client().await?;
-    let mut found = Vec::new();
-    for incident in change_status::find_all(&client, &names).await {
-        found.push(incident?);
-    }
+    let found = selection::find_every(session, &client, names).await?;
+    check_count(found.len(), args.print)?;
     for incident in &found {
         let url = page_url(incident)?;
         let in_app = match found.len() == 1 && !args.print && platform::browser_command().is_some() {
@@ -75,23 +69,36 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
+fn check_count(count: usize, prints: bool) -> Result<(), CliError> {
+    if count > PAGES_MAX && !prints {
+        let message = format!("too many incidents to open in a browser ({count})");
+        return Err(CliError::usage(message, "use --print to print their URLs instead"));
+    }
+    Ok(())
+}
+
 async fn open_app(session: &mut Session, prints: bool) -> anyhow::Result<Exit> {
     let url = sign_in_link(&session.client().await?, "/app/").await?;
     let opened = !prints && open_browser(&url);
-    let text = if opened { "opened the app in the browser".to_owned() } else { escape(&url) };
+    let text = if opened { "opened the web app in the browser".to_owned() } else { escape(&url) };
     session.out.object("app", &json!({"url": url, "opened": opened}), |_| text, session.now())?;
     if !opened && session.out.is_text() {
-        session.out.note("this link signs you in: once, within 10 minutes");
+        session.out.note("this sign-in link works once and expires in 10 minutes");
     }
     Ok(Exit::Ok)
 }
 
 /// A link that signs the client's user in without a tap, and leads to this page.
 pub(crate) async fn sign_in_link(client: &Client, page: &str) -> anyhow::Result<String> {
-    let path = format!("/users/{}/sign_in_codes", lookup::id(client, Kind::User, "me").await?);
-    let code = client.one::<SignInCode>(&Request::command(Method::POST, path, json!({}))).await?.into_inner();
+    let code = client
+        .one(&endpoints::CREATE_SIGN_IN_CODE.call_at(&lookup::id(client, Kind::User, "me").await?))
+        .await?
+        .into_inner();
     let url = code.url.filter(|url| url.starts_with("http://") || url.starts_with("https://"));
-    Ok(format!("{}?next={page}#now", url.ok_or_else(|| CliError::failed("the server has given no link"))?))
+    Ok(format!(
+        "{}?next={page}#now",
+        url.ok_or_else(|| CliError::failed("the server did not return a sign-in link"))?
+    ))
 }
 
 /// The page's URL, which must be http or https to be given to a browser.
@@ -100,8 +107,8 @@ fn page_url(incident: &Incident) -> anyhow::Result<&str> {
     if url.starts_with("http://") || url.starts_with("https://") {
         return Ok(url);
     }
-    let message = format!("{} has no page on the web", view::headline(incident));
-    Err(CliError::usage(message, "`pd show` shows it here").into())
+    let message = format!("{} has no web URL", view::headline(incident));
+    Err(CliError::usage(message, "run `pd show` to view it in the terminal").into())
 }
 
 /// Opens the URL. `false`: there is no browser, or it failed.

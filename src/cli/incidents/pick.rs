@@ -9,7 +9,8 @@ use std::io::IsTerminal as _;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _};
-use pd_client::{Client, Request};
+use pd_client::Client;
+use pd_wire::param;
 
 use crate::error::{CliError, Exit};
 use crate::global::Global;
@@ -17,7 +18,7 @@ use crate::session::Session;
 use model::{Model, Outcome, Row};
 use pd_wire::rest::incident::Incident;
 
-/// Maximum number of incidents to choose from, the newest.
+/// Maximum number of incidents to choose from.
 const INCIDENTS_MAX: usize = 500;
 
 /// A missing argument that takes incidents.
@@ -99,10 +100,8 @@ impl IncompleteCommand {
             return Ok(PromptResult::Cancelled(exit));
         }
         if rows.is_empty() {
-            let message = format!("there is no incident to {}", self.command);
-            return Err(
-                CliError::not_found(message, "`pd list --all` shows which incidents there are").into()
-            );
+            let message = format!("no incidents to {}", self.command);
+            return Err(CliError::not_found(message, "run `pd list --all` to list all incidents").into());
         }
         let mut args = self.args;
         for lack in self.missing {
@@ -128,15 +127,17 @@ async fn candidates(client: &Client, command: &str) -> anyhow::Result<Vec<(Strin
     let statuses: &[&str] = match command {
         "ack" => &["triggered"],
         "unack" => &["acknowledged"],
-        "show" | "log" | "explain" | "note" | "link" => &[],
+        "show" | "log" | "explain" | "note" | "link" | "postmortem" => &[],
         _ => &["triggered", "acknowledged"],
     };
-    let mut request =
-        Request::get("/incidents").with("sort_by", "incident_number:desc").with("date_range", "all");
+    let mut request = pd_client::incidents::newest_first();
     for status in statuses {
-        request = request.with("statuses[]", *status);
+        request = request.with(param::STATUSES, *status);
     }
-    let found = client.list::<Incident>(&request, INCIDENTS_MAX).await?.items;
+    // The server applies the limit, so it must not cut off an old P1.
+    let request = request.with(param::ORDER, "importance");
+    let mut found = client.list::<Incident>(&request, INCIDENTS_MAX).await?.items;
+    found.sort_by_key(|incident| incident.rank());
     Ok(found.iter().map(|incident| Row::read(incident)).filter(|(_, row)| !row.id.is_empty()).collect())
 }
 

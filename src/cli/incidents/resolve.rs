@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_base::kind::Kind;
 use pd_client::incidents::IncidentName;
 use pd_client::{Client, Timeouts};
 use pd_wire::event::Enqueue;
@@ -10,37 +11,45 @@ use serde_json::Value;
 use super::bulk::{self, Bulk};
 use super::change_status::{self, BulkResult, TargetStatus};
 use super::trigger::{self, DeliveryArgs};
-use super::view;
-use crate::error::Exit;
+use super::{selection, view};
+use crate::error::{CliError, Exit};
+use crate::lookup;
 use crate::output::Format;
 use crate::session::{Session, incident_names};
 
 const EXAMPLES: &str = "\
 Examples:
-  By number, id or dedup key:
+  By number, ID or dedup key:
   $ pd resolve 12
   $ pd resolve 12 Q1A2B3C4D5E6F7 disk-db-1
 
-  From a script that triggered with the same dedup key, without a token:
+  With a note on how it was resolved:
+  $ pd resolve 12 -m 'rolled back 2.4.1'
+
+  From the script that triggered the incident, using the same dedup key (no token needed):
   $ pd resolve --event disk-db-1
 
-  If it triggered with --service, give the same service:
+  If it was triggered with --service, pass the same service:
   $ pd resolve --event disk-db-1 --service database
 
-  All open incidents of one service:
+  All open incidents for one service:
   $ pd resolve --service database --all -y";
 
 /// Resolve incidents
 ///
-/// If the server is unreachable or there is no token, a dedup key is resolved by an event. While the server is
-/// unreachable, the event is spooled on this machine and retried in the background for a day; the exit code is 8 then.
+/// If the server is unreachable or no token is set, dedup keys are resolved by sending a resolve event. While the
+/// server is unreachable, the event is spooled locally and retried in the background for a day, and the command exits
+/// with code 8.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Treat all as dedup keys, and send events without looking up the incidents
+    /// Treat all arguments as dedup keys and send resolve events without looking up the incidents
     #[arg(short, long, conflicts_with = "all", group = "scope")]
     event: bool,
-    /// Exit with 3 if all were already resolved
+    /// Note on how the incidents were resolved
+    #[arg(short, long, value_name = "TEXT", conflicts_with = "event")]
+    message: Option<String>,
+    /// Exit with code 3 if all incidents were already resolved
     #[arg(long, conflicts_with = "event")]
     error_unchanged: bool,
     /// Show changes without making them
@@ -53,8 +62,10 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let mut result = BulkResult::new(args.dry_run);
+    result.resolution.clone_from(&args.message);
     if args.bulk.all {
-        return bulk::run(session, TargetStatus::Resolved, args.bulk, args.dry_run).await;
+        return bulk::run(session, TargetStatus::Resolved, args.bulk, result).await;
     }
     let names = incident_names(args.bulk.incidents)?;
     if args.dry_run {
@@ -71,9 +82,19 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let events = session.client_for_events()?;
     if args.event {
         let mut exit = Exit::Ok;
-        let services = args.bulk.service.iter().map(|it| Some(it.as_str()));
+        let mut services = args.bulk.service;
+        // Only a list needs the server, which may be unreachable.
+        if services.iter().any(|name| name.contains(','))
+            && let Some(ids) = list_of_services(&events, &services).await?
+        {
+            services = ids;
+        }
         // Without a service, the routing key decides.
-        let services: Vec<_> = if args.bulk.service.is_empty() { vec![None] } else { services.collect() };
+        let services: Vec<_> = if services.is_empty() {
+            vec![None]
+        } else {
+            services.iter().map(|name| Some(name.as_str())).collect()
+        };
         for service in services {
             let came = send_events(session, &events, &names, service, &args.delivery).await?;
             exit = if came == Exit::Ok { exit } else { came };
@@ -82,27 +103,34 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     let (keys, others): (Vec<_>, Vec<_>) =
         names.into_iter().partition(|name| matches!(IncidentName::guess(name), IncidentName::DedupKey(_)));
-    let can_send = args.delivery.routing_key(&events).is_some();
+    // An event cannot carry the note.
+    let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none();
     if others.is_empty() && can_send && events.target().token.is_none() {
         return send_events(session, &events, &keys, None, &args.delivery).await;
     }
 
     let client = session.client().await?;
-    let mut result = BulkResult::default();
     let mut found = Vec::new();
     let mut away = Vec::new();
-    for names in [others, keys] {
-        let results = change_status::find_all(&client, &names).await;
-        for (name, result) in names.into_iter().zip(results) {
-            let is_key = matches!(IncidentName::guess(&name), IncidentName::DedupKey(_));
-            match result {
-                Err(error) if error.is_unavailable() && is_key && can_send => away.push(name),
-                result => found.push((name, result)),
+    for (name, lookup) in selection::find(session, &client, [others, keys].concat()).await? {
+        let is_key = matches!(IncidentName::guess(&name), IncidentName::DedupKey(_));
+        match lookup {
+            Err(error) if error.is_unavailable() && is_key && can_send => away.push(name),
+            // The rest of an unquoted note would be taken for dedup keys.
+            Err(error @ pd_client::Error::NotFound { .. }) if is_key && args.message.is_some() => {
+                let hint =
+                    "nothing was resolved; if that is part of the note, quote it: -m 'rolled back 2.4.1'";
+                return Err(CliError::not_found(error.to_string(), hint).into());
             }
+            lookup => found.push((name, lookup)),
         }
     }
     change_status::change_all(session, &client, TargetStatus::Resolved, found, &mut result).await;
-    change_status::print(session, &result, TargetStatus::Resolved)?;
+    change_status::print(session, &client, &result, TargetStatus::Resolved).await?;
+    if args.message.is_some() && !result.unchanged.is_empty() {
+        let numbers = view::numbers(&result.unchanged);
+        session.out.warn(&format!("the note was not added to {numbers}; add it with `pd note`"));
+    }
     if away.is_empty() {
         return Ok(result.exit(args.error_unchanged, false));
     }
@@ -112,6 +140,14 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),
+    }
+}
+
+/// The IDs of the services. `None`: the server is unavailable, so the events are spooled with the names as typed.
+async fn list_of_services(client: &Client, names: &[String]) -> anyhow::Result<Option<Vec<String>>> {
+    match lookup::ids(client, Kind::Service, names).await {
+        Err(error) if error.downcast_ref().is_some_and(pd_client::Error::is_unavailable) => Ok(None),
+        ids => ids.map(Some),
     }
 }
 

@@ -1,11 +1,15 @@
 //! `pd show`: shows an incident with its alerts, events and timeline.
 
+mod summary;
+
 use pd_base::details::Details;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
+use pd_wire::endpoints;
 use pd_wire::rest::alert::Alert;
 use pd_wire::rest::event::{StoredEvent, Which};
 use pd_wire::rest::incident::Incident;
 use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::rest::summary::IncidentSummary;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -17,18 +21,27 @@ use crate::session::Session;
 const EXAMPLES: &str = "\
 Examples:
   $ pd show 12
+  $ pd show 12 --all
   $ pd show disk-db-1 -o json";
 
 /// Maximum number of log entries, and of alerts; `pd log` shows more.
 const PARTS_MAX: usize = 200;
+/// An incident has no more alerts or log entries than this.
+const ALL_PARTS_MAX: usize = 1_000;
+/// Without `--all`, more alerts than this are grouped, and a longer timeline is condensed.
+const UNGROUPED_MAX: u64 = 3;
+const ENTRIES_MAX: usize = 20;
 
 /// Show an incident with its alerts and timeline
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Its number, id or dedup key
+    /// Incident number, ID or dedup key
     #[arg(value_name = "INCIDENT")]
     incident: String,
+    /// Show every alert with its events, and the whole timeline
+    #[arg(short, long, visible_alias = "alerts")]
+    all: bool,
 }
 
 /// An incident with its parts.
@@ -46,82 +59,138 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let name = crate::session::incident_names(vec![args.incident])?.remove(0);
     let incident = client.find_incident(&name).await?;
-    let [alerts, log, events] = ["alerts", "log_entries", "events"]
-        .map(|part| Request::get(format!("/incidents/{}/{part}", incident.head.id)));
-    let (alerts, log, events) = tokio::try_join!(
-        client.list(&alerts, PARTS_MAX),
-        client.list(&log, PARTS_MAX),
-        fetch_events(&client, &events)
+    let id = &incident.head.id;
+    let alerts = endpoints::LIST_ALERTS.call_at(id);
+    let log = endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(id);
+    let parts_max = if args.all { ALL_PARTS_MAX } else { PARTS_MAX };
+    let (alerts, log, events, summary) = tokio::try_join!(
+        client.list(&alerts, parts_max),
+        client.list(&log, parts_max),
+        fetch_events(&client, id),
+        fetch_summary(&client, id)
     )?;
     let whole = WholeIncident { incident, alerts: alerts.items, log_entries: log.items, events };
     let now = session.now();
     session.out.allow_pager();
-    session.out.object("incident", &whole, |moment| describe(&whole, moment), now)?;
-    if (alerts.more || log.more) && session.out.is_text() {
-        session.out.note(&format!("there is more than is shown: `pd log {name} --limit 10000`"));
-    }
+    session.out.object("incident", &whole, |moment| describe(&whole, &summary, args.all, moment), now)?;
     Ok(Exit::Ok)
 }
 
+/// Empty for PagerDuty and older servers.
+async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummary, pd_client::Error> {
+    match client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(incident)).await {
+        Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => {
+            Ok(IncidentSummary::default())
+        }
+        answer => answer.map(Typed::into_inner),
+    }
+}
+
 /// The first and the latest raw event of each alert. Only `pd` has them; for PagerDuty the list is empty.
-async fn fetch_events(
-    client: &Client,
-    request: &Request,
-) -> Result<Vec<Typed<StoredEvent>>, pd_client::Error> {
-    match client.many(request).await {
+async fn fetch_events(client: &Client, incident: &str) -> Result<Vec<Typed<StoredEvent>>, pd_client::Error> {
+    match client.page(&endpoints::LIST_INCIDENT_EVENTS.call_at(incident)).await {
         Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => Ok(Vec::new()),
         answer => answer,
     }
 }
 
-fn describe(whole: &WholeIncident, moment: &TimeFormat) -> String {
+fn describe(
+    whole: &WholeIncident,
+    summary: &IncidentSummary,
+    shows_all: bool,
+    moment: &TimeFormat,
+) -> String {
     let bold = anstyle::Style::new().bold();
-    let title = |title: &str| format!("\n{bold}{title}{bold:#}\n");
-    let mut out = format!("{bold}{}{bold:#}\n", view::headline(&whole.incident));
-    for line in summary_lines(&whole.incident, moment) {
-        out += &format!("{line}\n");
+    let incident = &whole.incident;
+    let mut text = format!("{bold}{}{bold:#}\n", view::headline(incident));
+    for line in summary::lines(incident, summary, moment) {
+        text += &format!("{line}\n");
     }
-    out += &title("Alerts");
-    for alert in &whole.alerts {
-        out += &format!("  {}\n", alert_line(alert, moment));
+    text += &summary::context(summary, moment);
+
+    let is_grouped =
+        !shows_all && incident.alert_counts.all > UNGROUPED_MAX && !summary.alert_groups.is_empty();
+    if is_grouped {
+        text += &summary::alert_groups(incident, summary);
+    } else if !whole.alerts.is_empty() {
+        text += &view::section(
+            "Alerts",
+            &Vec::from_iter(whole.alerts.iter().map(|alert| alert_line(alert, moment))),
+        );
     }
-    let mut before = (None, Vec::new());
-    for event in events_to_show(&whole.events) {
+    // Of many alerts, the first is the most likely cause.
+    let first_alert = whole.events.first().map(|event| &event.alert.id);
+    text += &events(
+        events_to_show(&whole.events).filter(|event| !is_grouped || Some(&event.alert.id) == first_alert),
+        moment,
+    );
+    text + &view::section("Timeline", &timeline(whole, shows_all, moment))
+}
+
+fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, moment: &TimeFormat) -> String {
+    let mut text = String::new();
+    let mut previous = None;
+    for event in events {
         let which = if event.which == Which::First { "First" } else { "Latest" };
-        let alert = escape(event.alert.name());
-        out += &title(&format!("{which} event of {alert}, accepted {}", moment.phrase(&event.accepted_at)));
-        let Some(body) = &event.event else {
-            out += "  no longer stored\n";
-            continue;
+        let heading = format!(
+            "{which} event for {}, accepted {}",
+            escape(event.alert.name()),
+            moment.phrase(&event.accepted_at)
+        );
+        let content = event.event.as_ref().map(|body| (&event.alert.id, event_lines(body)));
+        let lines = match &content {
+            None => vec!["no longer stored".to_owned()],
+            Some(_) if content == previous => vec!["same content as above".to_owned()],
+            Some((_, lines)) => lines.iter().map(|line| escape(line)).collect(),
         };
-        let now = (Some(&event.alert.id), event_lines(body));
-        if now == before {
-            out += "  the same content\n";
-            continue;
-        }
-        for line in &now.1 {
-            out += format!("  {}", escape(line)).trim_end();
-            out.push('\n');
-        }
-        before = now;
+        text += &view::section(&heading, &lines);
+        previous = content;
     }
-    out += &title("Timeline");
-    let entries = whole
-        .log_entries
-        .iter()
-        .rev()
-        .map(|entry| (moment.show(&entry.created_at), view::entry_text(entry, moment)));
+    text
+}
+
+fn timeline(whole: &WholeIncident, shows_all: bool, moment: &TimeFormat) -> Vec<String> {
+    let mut shown: Vec<&Typed<LogEntry>> = whole.log_entries.iter().collect();
+    if !shows_all && shown.len() > ENTRIES_MAX {
+        const ROUTINE: [&str; 4] = [
+            "trigger_log_entry",
+            "alert_resolve_log_entry",
+            "event_rule_action_log_entry",
+            "notify_log_entry",
+        ];
+        let oldest = shown.last().map(|entry| entry.head.id.clone());
+        shown.retain(|entry| {
+            Some(&entry.head.id) == oldest.as_ref() || !ROUTINE.contains(&entry.head.kind.as_str())
+        });
+        shown.truncate(ENTRIES_MAX);
+    }
+    let entries = shown.iter().rev().map(|entry| {
+        let is_canceled = entry.channel.notification.as_ref().is_some_and(|sent| sent.status == "cancelled");
+        (moment.clock(&entry.created_at), view::entry_text(entry, moment), is_canceled)
+    });
     let entries: Vec<_> = entries.collect();
-    let width = entries.iter().map(|(when, _)| when.chars().count()).max().unwrap_or(0);
-    for (mut when, what) in entries {
+    let width = entries.iter().map(|(when, ..)| when.chars().count()).max().unwrap_or(0);
+    let mut lines = Vec::new();
+    // Each page's canceled notifications have their own entry, and those often read the same.
+    for same in entries.chunk_by(|first, second| first == second && first.2) {
+        let (mut when, mut what, _) = same[0].clone();
+        if same.len() > 1 {
+            what += &format!(" ({} times)", same.len());
+        }
         // Notes and status updates may have several lines.
         for line in what.lines() {
-            out += format!("  {when:<width$}  {}", escape(line)).trim_end();
-            out.push('\n');
-            when.clear();
+            lines.push(format!("{:<width$}  {}", std::mem::take(&mut when), escape(line)));
         }
     }
-    out
+    if shown.len() < whole.log_entries.len() {
+        lines.push(
+            Tone::Faint.paint(&format!(
+                "condensed; run `pd log {}` for every entry",
+                whole.incident.incident_number
+            )),
+        );
+    }
+    lines
 }
 
 /// An event's content as lines: the standard fields, then the details.
@@ -139,54 +208,12 @@ fn event_lines(event: &Value) -> Vec<String> {
     lines
 }
 
-fn summary_lines(incident: &Incident, moment: &TimeFormat) -> Vec<String> {
-    let status = incident.status.as_str();
-    let mut facts = vec![format!(
-        "{}, {} urgency, service {}, opened {}",
-        view::status_tone(status).paint(&escape(status)),
-        escape(incident.urgency.as_str()),
-        escape(incident.service.name()),
-        moment.phrase(&incident.created_at),
-    )];
-    let assigned = view::assignees(incident);
-    if !assigned.is_empty() {
-        facts.push(format!("assigned to {}", escape(&assigned)));
-    }
-    for acknowledgement in &incident.acknowledgements {
-        let who = escape(acknowledgement.acknowledger.name());
-        facts.push(format!("acknowledged by {who} {}", moment.phrase(&acknowledgement.at)));
-    }
-    if let Some(at) = &incident.resolved_at {
-        let by = view::changed_by(incident).map(|who| format!(" by {}", escape(who))).unwrap_or_default();
-        facts.push(format!("resolved{by} {}", moment.phrase(at)));
-    }
-    for responder in &incident.incidents_responders {
-        facts.push(format!("asked to help: {}, {}", escape(responder.user.name()), escape(&responder.state)));
-    }
-    if let Some(until) = &incident.snoozed_until {
-        facts.push(format!("snoozed until {}", moment.show(until)));
-    }
-    if let Some(priority) = incident.priority.as_ref().filter(|priority| !priority.name.is_empty()) {
-        facts.push(format!("priority {}", escape(&priority.name)));
-    }
-    let merged_into = incident.resolve_reason.as_ref().and_then(|reason| reason.incident.as_ref());
-    if let Some(into) = merged_into.and_then(|into| into.summary.as_ref()) {
-        facts.push(format!("merged into {}", escape(into)));
-    }
-    for action in &incident.pending_actions {
-        facts.push(format!("next: {} {}", escape(&action.kind), moment.phrase(&action.at)));
-    }
-    let key = incident.incident_key.as_ref().map(|key| format!(", key {}", escape(key)));
-    facts.push(Tone::Faint.paint(&format!("id {}{}", escape(&incident.head.id), key.unwrap_or_default())));
-    facts.extend(incident.head.html_url.as_ref().map(|url| Tone::Faint.paint(&escape(url))));
-    facts
-}
-
 fn alert_line(alert: &Alert, moment: &TimeFormat) -> String {
     let status = alert.status.as_str();
     let events = match alert.events {
         events @ 2.. => {
-            let last = alert.last_event_at.as_ref().map(|at| format!(", the last one {}", moment.phrase(at)));
+            let last =
+                alert.last_event_at.as_ref().map(|at| format!(", most recently {}", moment.phrase(at)));
             format!(", {events} events{}", last.unwrap_or_default())
         }
         _ => String::new(),

@@ -1,12 +1,11 @@
 //! `pd subscribe` without an incident: standing subscriptions.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Client, Request};
+use pd_client::Client;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::preferences::{Preferences, Subscription, Topic};
+use pd_wire::rest::preferences::{Subscription, Topic};
 use pd_wire::rest::reference::Reference;
-use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
@@ -16,19 +15,19 @@ use crate::session::Session;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Standing {
-    /// All incidents of this service
+    /// Subscribe to all of this service's incidents
     #[arg(long, value_name = "SERVICE", conflicts_with_all = ["team", "all"])]
     service: Option<String>,
-    /// All incidents of this team
+    /// Subscribe to all of this team's incidents
     #[arg(long, value_name = "TEAM", conflicts_with = "all")]
     team: Option<String>,
-    /// All incidents
+    /// Subscribe to all incidents
     #[arg(long)]
     all: bool,
-    /// The weekly report instead of status updates; it comes on Monday mornings
+    /// Subscribe to the weekly report (sent on Monday mornings) instead of status updates
     #[arg(long)]
     report: bool,
-    /// Show the standing subscriptions
+    /// List service, team and report subscriptions
     #[arg(long, conflicts_with_all = ["service", "team", "all", "report", "remove"])]
     list: bool,
 }
@@ -59,25 +58,28 @@ impl Standing {
                     || scope(it).map(|it| &it.id) == scope(&wanted).map(|it| &it.id))
         };
         for user in users {
-            let (path, name) =
-                (format!("/users/{user}/preferences"), lookup::find(client, Kind::User, user).await?);
-            let mut preferences = client.one::<Preferences>(&Request::get(&path)).await?.into_inner();
+            let name = lookup::find(client, Kind::User, user).await?;
+            let mut preferences = client.one(&endpoints::GET_PREFERENCES.call_at(user)).await?.into_inner();
+            let before = preferences.subscriptions.clone();
             if !self.list {
                 preferences.subscriptions.retain(|it| !is_meant(it));
                 preferences.subscriptions.extend((!remove).then(|| wanted.clone()));
             }
             if !self.list && !dry.is_set() {
                 preferences = client
-                    .submit::<Preferences>(Method::PUT, &path, json!(One(preferences)))
+                    .submit(endpoints::SET_PREFERENCES.send_to(user, One(preferences)))
                     .await?
                     .into_inner();
             }
             let all = preferences.subscriptions.iter().map(describe).collect::<Vec<_>>().join("; ");
-            let verb = if dry.is_set() { "would get" } else { "gets" };
+            let verb = if dry.is_set() { "would be subscribed to" } else { "is subscribed to" };
+            let is_same = before.len() == preferences.subscriptions.len()
+                && before.iter().all(|known| preferences.subscriptions.contains(known));
+            let unchanged = if is_same && !self.list && !dry.is_set() { " (nothing changed)" } else { "" };
             let text = format!(
-                "{} {verb} {}",
+                "{} {verb} {}{unchanged}",
                 name.display_name().unwrap_or_default(),
-                if all.is_empty() { "nothing by subscription" } else { &all }
+                if all.is_empty() { "nothing" } else { &all }
             );
             session.out.object("preferences", &preferences, |_| escape(&text), session.now())?;
         }
@@ -91,8 +93,8 @@ fn scope(subscription: &Subscription) -> Option<&Reference> {
 
 fn describe(subscription: &Subscription) -> String {
     let what = match subscription.to {
-        Topic::StatusUpdates => "the status updates",
+        Topic::StatusUpdates => "status updates",
         Topic::WeeklyReport => "the weekly report",
     };
-    format!("{what} of {}", scope(subscription).map_or("all services", Reference::name))
+    format!("{what} for {}", scope(subscription).map_or("all services", Reference::name))
 }

@@ -18,16 +18,16 @@ Examples:
   $ pd trigger 'disk full on db-1'
   $ pd trigger 'disk full on db-1' -s critical -k disk-db-1 -d free=0 -d mount=/var
 
-  The first line of standard input is the summary, all of it goes into the details:
+  Use the first line of standard input as the summary, and the full input as details:
   $ ./backup.sh 2>&1 | pd trigger - --source backup
 
-  In a container, which loses its disk when it ends: retry for 10 minutes, then fail:
+  In a container with no persistent disk, retry for 10 minutes and then fail:
   $ pd trigger 'import failed' --retry 10m --no-spool
 
-  To a service by name, instead of a routing key:
+  Send to a service by name instead of using a routing key:
   $ pd trigger 'disk full on db-1' --service database
 
-  With a runbook, and the details as JSON:
+  With a runbook link and JSON details:
   $ pd trigger 'queue too long' -d '{\"length\":1200}' --link 'https://wiki.example.com/q Runbook'";
 
 /// Maximum length of a summary from standard input, in characters: PagerDuty's limit.
@@ -35,27 +35,27 @@ const SUMMARY_CHARS_MAX: usize = 1024;
 
 /// Trigger an incident by sending an event
 ///
-/// It joins the open incident with the same dedup key, if there is one. While the server is unreachable, the event is
-/// spooled on this machine and retried in the background for a day; the exit code is 8 then. Where the disk does not
-/// outlive the command, as in a container, use --retry to wait for the server instead.
+/// If an open incident has the same dedup key, the event is added to it. While the server is unreachable, the event is
+/// spooled locally and retried in the background for a day, and the command exits with code 8. If the disk is not
+/// persistent, as in a container, use --retry to wait for the server instead.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Summary, in one line; `-` reads it from standard input
-    #[arg(value_name = "SUMMARY", allow_hyphen_values = false, value_parser = any_text())]
-    summary: String,
+    /// One-line summary; `-` reads standard input
+    #[arg(value_name = "SUMMARY", required = true, allow_hyphen_values = false, value_parser = any_text())]
+    summary: Vec<String>,
     #[command(flatten)]
     problem: EventArgs,
-    /// Link: a URL, perhaps a space and a text; may be given several times
+    /// Link URL, optionally followed by a space and the link text (repeatable)
     #[arg(long, value_name = "LINK")]
     link: Vec<String>,
-    /// Image: a URL, perhaps a space and a description; may be given several times
+    /// Image URL, optionally followed by a space and a description (repeatable)
     #[arg(long, value_name = "IMAGE")]
     image: Vec<String>,
-    /// Deduplication key, also for resolving [default: a new one]
+    /// Deduplication key, also used to resolve the incident [default: generated]
     #[arg(short = 'k', long, value_name = "KEY", value_parser = dedup_key)]
     dedup_key: Option<String>,
-    /// Service by name or id, instead of a routing key
+    /// Service name or ID, instead of a routing key
     #[arg(long, value_name = "SERVICE", conflicts_with = "routing_key")]
     service: Option<String>,
     #[command(flatten)]
@@ -64,17 +64,17 @@ pub(crate) struct Args {
     dry: DryRun,
 }
 
-const SERVICE_NEEDS_TOKEN: &str = "finding a service by name needs a token";
+const SERVICE_NEEDS_TOKEN: &str = "looking up a service by name requires an API token";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct DeliveryArgs {
-    /// Routing key, instead of the context's
+    /// Routing key to use instead of the context's
     #[arg(long, value_name = "KEY")]
     pub(crate) routing_key: Option<String>,
     /// Fail instead of spooling the event if the server is unreachable
     #[arg(long)]
     pub(crate) no_spool: bool,
-    /// Spool the event without a background process that sends it [env: PD_NO_BACKGROUND]
+    /// Spool the event without starting a background process to send it [env: PD_NO_BACKGROUND]
     #[arg(long, conflicts_with = "no_spool")]
     pub(crate) no_background: bool,
 }
@@ -88,7 +88,7 @@ impl DeliveryArgs {
 
     pub(crate) fn require_routing_key<'a>(&'a self, client: &'a Client) -> anyhow::Result<&'a str> {
         self.routing_key(client).ok_or_else(|| {
-            let hint = "give --routing-key or PD_ROUTING_KEY, or add `routing_key` to the context";
+            let hint = "pass --routing-key, set PD_ROUTING_KEY, or add `routing_key` to the context";
             CliError::usage("no routing key is set", hint).into()
         })
     }
@@ -114,7 +114,7 @@ pub(crate) fn set_destination(
 
 /// Finding a service by name needs a token.
 pub(crate) fn require_token(client: &Client) -> Result<(), CliError> {
-    let hint = "give the service's --routing-key, or set PD_TOKEN";
+    let hint = "pass the service's routing key with --routing-key, or set PD_TOKEN";
     if client.target().token.is_some() { Ok(()) } else { Err(CliError::usage(SERVICE_NEEDS_TOKEN, hint)) }
 }
 
@@ -138,7 +138,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         session.out.object("event", &answer, |_| key.clone(), now)?;
     }
     if exit == Exit::Ok && session.out.is_text() {
-        session.out.note("accepted; `pd list` shows the incident");
+        let hint = if session.saw_buffered() { "" } else { "; run `pd list` to see the incident" };
+        session.out.note(&format!("event accepted{hint}"));
     }
     Ok(exit)
 }
@@ -160,23 +161,23 @@ pub(crate) async fn send_or_spool(
                 if matches!(error, pd_client::Error::Auth { .. })
                     && event.get(events::SERVICE_FIELD).is_some()
                 {
-                    session.out.warn("nothing was sent; with the service's --routing-key it needs no token");
+                    session.out.warn("the event was not sent; to send it without a token, use --routing-key");
                 }
                 return Err(error.into());
             }
         }
     } else {
         if delivery.no_spool {
-            anyhow::bail!(CliError::unreachable("events that wait in the spool are not accepted yet"));
+            anyhow::bail!(CliError::unreachable("earlier spooled events have not been accepted yet"));
         }
-        "events before it are not accepted yet".to_owned()
+        "earlier events have not been accepted yet".to_owned()
     };
     let key = EventHead::of(&event).dedup_key;
     session.spool_event(client, event, &id).await?;
     let later = if !delivery.no_background && spool::retry::start(session) {
-        "it is sent as soon as the server is reachable: `pd spool` shows the progress"
+        "pd will send it as soon as the server is reachable (check with `pd spool`)"
     } else {
-        "the next `pd` that reaches the server, or `pd spool flush`, sends it"
+        "pd will send it when you run `pd spool flush` or any other command that reaches the server"
     };
     session.out.warn(&format!("{reason}\nthe event is spooled, not yet accepted; {later}"));
     let answer =
@@ -186,7 +187,7 @@ pub(crate) async fn send_or_spool(
 
 fn build_event(session: &mut Session, args: &Args) -> anyhow::Result<Value> {
     let mut details = args.problem.details();
-    let mut summary = args.summary.clone();
+    let mut summary = args.summary.join(" ");
     if summary == "-" {
         let text = read_program_output();
         let first = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
@@ -196,12 +197,12 @@ fn build_event(session: &mut Session, args: &Args) -> anyhow::Result<Value> {
         }
         if summary.is_empty() {
             // A command without output is still a reason for the alarm.
-            summary = format!("An alarm from {} without any output", args.problem.source());
-            session.out.warn("standard input is empty; the alarm is sent all the same");
+            summary = format!("Alert from {} (no output)", args.problem.source());
+            session.out.warn("standard input is empty; sending the alert anyway");
         }
     }
     if summary.trim().is_empty() {
-        anyhow::bail!(CliError::usage("the summary is empty", "say in one line what is wrong"));
+        anyhow::bail!(CliError::usage("the summary is empty", "describe the problem in one line"));
     }
     let key = args.dedup_key.clone().unwrap_or_else(|| session.fresh_key());
     let at = session.now().to_iso_millis();

@@ -19,18 +19,18 @@ use crate::session::{Session, env};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 const EXAMPLES: &str = "\
-`pd` alone does the same, on a terminal and with a server set up.
+Running `pd` with no arguments also opens the TUI, if you are in a terminal and a server is configured.
 
 Examples:
   $ pd tui
 
-  Without actions:
+  Read-only mode:
   $ pd tui --read-only
 
-  On a light terminal, with the mouse:
+  Light theme with mouse support:
   $ pd tui --theme light --mouse
 
-Press ? for the keys. `[tui]` in the contexts file keeps these options, and `[tui.keys]` changes keys:
+Press ? for key bindings. Save these options under `[tui]` in the contexts file, and remap keys under `[tui.keys]`:
   [tui]
   theme = \"light\"
   [tui.keys]
@@ -40,24 +40,24 @@ Press ? for the keys. `[tui]` in the contexts file keeps these options, and `[tu
 
 /// Open the terminal UI
 ///
-/// It follows the server live: incidents with their timelines, who is on call, services, notifications, the rate of
-/// events, nodes and stores. While the server is unreachable, the last data is dimmed and actions are queued.
+/// Shows a live view of incidents and their timelines, who is on call, services, notifications, event rate, nodes and
+/// stores. While the server is unreachable, the last known data is dimmed and actions are queued.
 #[derive(Debug, Default, clap::Args)]
 #[command(after_long_help = help())]
 pub(crate) struct Args {
-    /// Disable actions
+    /// Open in read-only mode
     #[arg(long)]
     read_only: bool,
     /// Theme: default, light, colour-blind or mono
     #[arg(long, value_name = "THEME", hide_possible_values = true)]
     theme: Option<ThemeName>,
-    /// Enable the mouse; selecting text then needs Shift
+    /// Enable mouse support (hold Shift to select text)
     #[arg(long)]
     mouse: bool,
     /// Use plain letters instead of icons
     #[arg(long)]
     no_icons: bool,
-    /// Story file of `pd demo`
+    /// Scenario file for `pd demo`
     #[arg(long, value_name = "FILE", hide = true)]
     story: Option<PathBuf>,
 }
@@ -74,8 +74,8 @@ pub(crate) fn opens_by_default(session: &Session) -> bool {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if !std::io::stdin().is_terminal() || !std::io::stdout().is_terminal() {
-        let hint = "`pd list` prints what is open";
-        anyhow::bail!(CliError::usage("this is no terminal", hint));
+        let hint = "run `pd list` to print open incidents";
+        anyhow::bail!(CliError::usage("the TUI requires an interactive terminal", hint));
     }
     let (mut client, mut settings) = prepare(session, &args, None)?;
     loop {

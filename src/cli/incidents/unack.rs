@@ -8,7 +8,7 @@ const EXAMPLES: &str = "\
 Examples:
   $ pd unack 12";
 
-/// Cancel an acknowledgement or a snooze
+/// Unacknowledge incidents or cancel a snooze
 ///
 /// The responsible users are paged again.
 #[derive(Debug, clap::Args)]

@@ -1,9 +1,7 @@
 //! `pd undo`: undoes the user's last action.
 
-use http::Method;
-use pd_client::Request;
-use pd_wire::rest::undo::{LastAction, ScheduleOverride, Undo};
-use serde_json::json;
+use pd_wire::endpoints;
+use pd_wire::rest::undo::{LastAction, ScheduleOverride, Undo, action_noun};
 
 use crate::error::Exit;
 use crate::output::{TimeFormat, escape};
@@ -19,13 +17,14 @@ Examples:
 
 /// Undo your last action
 ///
-/// Reverts an acknowledgement, assignment, escalation, snooze, merge, override or swap of the last 10 minutes, unless
-/// another user has acted on the incident since. Escalation continues where it was. A created override is deleted, and a
-/// deleted one restored, from now on. Notifications that were sent stay sent; only those whose shifts change are told.
+/// Reverts an acknowledgment, assignment, escalation, snooze, merge, override or swap made in the last 10 minutes,
+/// unless another user has since acted on the incident. Escalation resumes where it left off. An override you created
+/// is deleted, and one you deleted is restored, effective now. Notifications already sent cannot be recalled. Only
+/// users whose shifts change are notified.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Show the last action, and until when it can be undone
+    /// Show your last action and how much time is left to undo it
     #[arg(long, visible_alias = "dry-run")]
     show: bool,
 }
@@ -34,27 +33,39 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let now = session.now();
     if args.show {
-        let last = client.one::<LastAction>(&Request::get("/undo")).await?;
+        let last = client.one(&endpoints::GET_LAST_ACTION.call()).await?;
         session.out.object("last_action", &last, |moment| describe_last(&last, moment), now)?;
         return Ok(Exit::Ok);
     }
-    let undone = client.submit::<Undo>(Method::POST, "/undo", json!({})).await?;
+    let undone = client.submit(endpoints::UNDO.call()).await?;
     session.out.object("undo", &undone, |_| describe(&undone), now)?;
     Ok(if undone.left.is_empty() { Exit::Ok } else { Exit::PartlyDone })
 }
 
 fn describe_last(last: &LastAction, moment: &TimeFormat) -> String {
     let until = match &last.undoable_until {
-        Some(until) if moment.relative => {
-            format!("can be undone for {}", moment.show(until).trim_start_matches("in "))
-        }
-        Some(until) => format!("can be undone until {}", moment.show(until)),
+        Some(until) => format!("can be undone {}", moment.until(until)),
         None => "cannot be undone".to_owned(),
     };
-    let mut parts = vec![format!("{} {}", last.action.replace('_', " "), moment.phrase(&last.at))];
-    parts.extend(last.incidents.iter().map(|incident| escape(incident.name())));
-    parts.extend(last.cover.as_ref().map(describe_override));
-    format!("{}: {until}", parts.join(", "))
+    let did = match last.action.as_str() {
+        "acknowledge" => "acknowledged",
+        "assign" => "assigned",
+        "escalate" => "escalated",
+        "snooze" => "snoozed",
+        "merge" => "merged",
+        "open" => "opened",
+        "unacknowledge" => "unacknowledged",
+        "resolve" => "resolved",
+        "create_override" => "created an override for",
+        "delete_override" => "deleted the override for",
+        "swap" => "swapped shifts, putting",
+        "change_shifts" => "changed shifts",
+        _ => "made a change",
+    };
+    let mut objects: Vec<_> = last.incidents.iter().map(|incident| escape(incident.name())).collect();
+    objects.extend(last.cover.as_ref().map(describe_override));
+    let action = format!("{did} {}", objects.join(", "));
+    format!("you {} ({}); this {until}", action.trim_end(), moment.phrase(&last.at))
 }
 
 /// `Ann in primary from … to …`
@@ -72,10 +83,11 @@ fn describe(undone: &Undo) -> String {
         told += &format!("{did} the override: {}\n", describe_override(cover));
     }
     for incident in &undone.incidents {
-        told += &format!("undid {} of {}\n", undone.action, escape(incident.name()));
+        told +=
+            &format!("undid the {} of {}\n", escape(&action_noun(&undone.action)), escape(incident.name()));
     }
     for left in &undone.left {
-        told += &format!("left {} as it is: {}\n", escape(left.incident.name()), escape(&left.reason));
+        told += &format!("left {} unchanged: {}\n", escape(left.incident.name()), escape(&left.reason));
     }
     told
 }

@@ -1,36 +1,36 @@
 //! `pd update` and `pd subscribe`: status updates for the subscribers of an incident.
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_client::Request;
-use pd_wire::rest::status_update::{StatusUpdate, StatusUpdateCreate, Subscriber, Subscribers};
+use pd_wire::endpoints;
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::status_update::{StatusUpdateCreate, Subscriber, Subscribers};
 use serde::de::IgnoredAny;
-use serde_json::json;
 
-use super::subscriptions;
-use super::view;
+use super::{notified, subscriptions, view};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
+use crate::grammar;
 use crate::lookup;
 use crate::output::escape;
-use crate::session::{Session, find_incident, read_stdin};
+use crate::session::{Session, find_incident};
 
 const UPDATE: &str = "\
 Examples:
   $ pd update 12 'orders are slow; we have found the cause' --subject Shop
   $ pd update 12 -";
 
-/// Send a status update to subscribers
+/// Send a status update to subscribers and team channels
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = UPDATE)]
 pub(crate) struct Update {
-    /// Its number, id or dedup key
+    /// Incident number, ID or dedup key
     #[arg(value_name = "INCIDENT")]
     incident: String,
-    /// Text; `-` reads it from standard input
-    #[arg(value_name = "TEXT")]
-    text: String,
-    /// Subject
+    /// Update text; `-` reads standard input
+    #[arg(value_name = "TEXT", required = true)]
+    text: Vec<String>,
+    /// Subject line
     #[arg(long, value_name = "TEXT", default_value = "")]
     subject: String,
     #[command(flatten)]
@@ -38,24 +38,41 @@ pub(crate) struct Update {
 }
 
 pub(crate) async fn update(session: &mut Session, args: Update) -> anyhow::Result<Exit> {
-    let message = if args.text == "-" { read_stdin()? } else { args.text };
+    let message = grammar::text(&args.text)?;
     let message = message.trim();
     if message.is_empty() {
-        anyhow::bail!(CliError::usage("the status update is empty", "write something"));
+        anyhow::bail!(CliError::usage("the status update is empty", "enter the text of the update"));
     }
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/status_updates", incident.head.id);
     let body = StatusUpdateCreate { message: message.to_owned(), subject: Some(args.subject) };
-    let what = format!("send a status update to the subscribers of {}", view::headline(&incident));
+    view::warn_if_merged(session, &incident);
+    let mut what = format!("post a status update on {}", view::headline(&incident));
+    if args.dry.is_set()
+        && let Some(summary) = notified::summary(&client, &incident).await
+    {
+        let audience = escape(&summary.audience.describe(notified::NAMES_MAX));
+        what += &format!("\nand notify {}", if audience.is_empty() { "nobody" } else { &audience });
+    }
     if let Some(exit) = args.dry.report(session, "status_update", &body, &what)? {
         return Ok(exit);
     }
-    let update = client.submit::<StatusUpdate>(Method::POST, &path, json!(body)).await?;
+    let update = client.submit(endpoints::CREATE_STATUS_UPDATE.send_to(&incident.head.id, body)).await?;
     let now = session.now();
-    let describe =
-        |_: &_| format!("sent a status update to the subscribers of {}", view::headline(&incident));
-    session.out.object("status_update", &update, describe, now)?;
+    let mut result = format!("posted a status update on {}", view::headline(&incident));
+    if let Some(recipients) = update.recipients.as_ref().filter(|recipients| !recipients.is_empty()) {
+        result += &format!("\nnotifying {}", escape(&recipients.describe(notified::NAMES_MAX)));
+    }
+    session.out.object("status_update", &update, |_| result, now)?;
+    if let Some(recipients) = &update.recipients {
+        view::warn_unreachable(session, recipients);
+        if recipients.is_empty() {
+            let number = incident.incident_number;
+            session.out.warn(&format!(
+                "nobody was notified; add subscribers with `pd subscribe {number} --user USER`"
+            ));
+        }
+    }
     Ok(Exit::Ok)
 }
 
@@ -64,10 +81,10 @@ Examples:
   $ pd subscribe 12 --user boss@example.org
   $ pd subscribe 12 --user boss@example.org --remove
 
-  From now on, for all incidents of a service or a team:
+  Subscribe to all future incidents for a service or team:
   $ pd subscribe --service shop --user support@example.org
 
-  The weekly report by mail, and what you subscribe to:
+  Get the weekly report by email, and list your subscriptions:
   $ pd subscribe --report --team platform
   $ pd subscribe --list";
 
@@ -75,12 +92,12 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = SUBSCRIBE)]
 pub(crate) struct Subscribe {
-    /// Its number, id or dedup key
+    /// Incident number, ID or dedup key
     #[arg(value_name = "INCIDENT", required_unless_present = "Standing", conflicts_with = "Standing")]
     incident: Option<String>,
     #[command(flatten)]
     standing: subscriptions::Standing,
-    /// A user, by name, e-mail address or id, or `me`; may be given several times
+    /// User to subscribe: name, email, ID or `me` (repeatable)
     #[arg(long, value_name = "USER", default_value = "me")]
     user: Vec<String>,
     /// Unsubscribe instead
@@ -92,27 +109,57 @@ pub(crate) struct Subscribe {
 
 pub(crate) async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let users = lookup::ids(&client, Kind::User, &args.user).await?;
+    let users = lookup::references(&client, Kind::User, &args.user).await?;
+    let ids: Vec<_> = users.iter().map(|user| user.id.clone()).collect();
     let Some(incident) = args.incident else {
-        return args.standing.run(session, &client, &users, args.remove, args.dry).await;
+        return args.standing.run(session, &client, &ids, args.remove, args.dry).await;
     };
     let incident = find_incident(&client, incident).await?;
     let subscriber = |id| Subscriber { subscriber_id: id, subscriber_type: "user".to_owned(), summary: None };
-    let (part, name, verb, to) = if args.remove {
-        ("unsubscribe", "deleted_count", "unsubscribe", "from")
+    let (name, verb, to) = if args.remove {
+        ("deleted_count", "unsubscribe", "from")
     } else {
-        ("subscribers", "subscriptions", "subscribe", "to")
+        ("subscriptions", "subscribe", "to")
     };
-    let (who, headline) = (escape(&args.user.join(", ")), view::headline(&incident));
-    let path = format!("/incidents/{}/status_updates/{part}", incident.head.id);
-    let body = Subscribers { subscribers: users.into_iter().map(subscriber).collect() };
-    let what = format!("{verb} {who} {to} {headline}");
+    let headline = view::headline(&incident);
+
+    let body = Subscribers { subscribers: ids.into_iter().map(subscriber).collect() };
+    let what = format!("{verb} {} {to} {headline}", notified::names(&users));
     if let Some(exit) = args.dry.report(session, "subscription", &body, &what)? {
         return Ok(exit);
     }
-    let request = Request::command(Method::POST, path, json!(body)).with_key(client.fresh_key());
-    let came = client.one_at::<IgnoredAny>(&request, name).await?;
-    let now = session.now();
-    session.out.object("subscription", &came, |_| format!("{who} {verb}d {to} {headline}"), now)?;
+    let request = if args.remove {
+        Request::from(&endpoints::REMOVE_SUBSCRIBERS.send_to(&incident.head.id, body))
+    } else {
+        Request::from(&endpoints::ADD_SUBSCRIBERS.send_to(&incident.head.id, body))
+    };
+    let request = request.with_key(client.fresh_key());
+    let before = notified::subscribers(&client, &incident).await;
+    let response = client.one_at::<IgnoredAny>(&request, name).await?;
+
+    let is_changed = |user: &&Reference| {
+        before
+            .as_ref()
+            .is_none_or(|before| before.iter().any(|known| known.subscriber_id == user.id) == args.remove)
+    };
+    let (changed, unchanged): (Vec<_>, Vec<_>) = users.iter().partition(is_changed);
+    let mut lines = Vec::new();
+    if !changed.is_empty() {
+        lines.push(format!("{verb}d {} {to} {headline}", notified::names(changed)));
+    }
+    if !unchanged.is_empty() {
+        let state = if args.remove { "not" } else { "already" };
+        lines.push(format!(
+            "{}: {state} subscribed to {headline}; nothing changed",
+            notified::names(unchanged)
+        ));
+    }
+    session.out.object("subscription", &response, |_| lines.join("\n"), session.now())?;
+    if !args.remove
+        && let Some(summary) = notified::summary(&client, &incident).await
+    {
+        let named = summary.audience.only(|id| users.iter().any(|user| user.id == id));
+        view::warn_unreachable(session, &named);
+    }
     Ok(Exit::Ok)
 }

@@ -26,17 +26,17 @@ Examples:
   $ pd wait 12 --for acknowledged --timeout 15m
   $ pd wait disk-db-1 --for resolved -o json
 
-  In a script that has just opened one:
+  In a script that just triggered the incident:
   $ pd wait deploy-7 --for acknowledged --timeout 30m";
 
 /// Wait until an incident is acknowledged or resolved
 ///
-/// Prints its timeline meanwhile. Exits with 0 when it has the status, or had it already, and with 6 on timeout. A
-/// resolved incident ends both kinds of waiting, as it needs no acknowledgement.
+/// Prints new timeline entries while waiting. Exits with code 0 once the incident reaches the status (or if it already
+/// has), and with code 6 on timeout. A resolved incident also satisfies `--for acknowledged`.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Its number, id or dedup key
+    /// Incident number, ID or dedup key
     #[arg(value_name = "INCIDENT")]
     incident: String,
     /// Status to wait for
@@ -48,7 +48,23 @@ pub(crate) struct Args {
 
 /// `--timeout` of the whole wait, instead of one request as in other commands.
 #[derive(Debug)]
-struct WaitTimeout(Option<Duration>);
+pub(super) struct WaitTimeout(Option<Duration>);
+
+impl WaitTimeout {
+    /// Call this before creating a client, which would otherwise wait as long for a single request.
+    pub(super) fn limit_requests(&self, session: &mut Session) {
+        if self.0.is_some() {
+            session.global.timeout = REQUEST_TIMEOUT;
+        }
+    }
+}
+
+/// What becomes of timeline entries from before the wait.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum EarlierEntries {
+    Shown,
+    Skipped,
+}
 
 /// Must be the id of the global option, which this one replaces.
 const TIMEOUT: &str = "timeout";
@@ -79,7 +95,7 @@ impl clap::FromArgMatches for WaitTimeout {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
-enum AwaitedStatus {
+pub(super) enum AwaitedStatus {
     Acknowledged,
     Resolved,
 }
@@ -92,27 +108,36 @@ impl AwaitedStatus {
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    if args.limit.0.is_some() {
-        session.global.timeout = REQUEST_TIMEOUT;
-    }
+    args.limit.limit_requests(session);
     let client = session.client().await?;
     let mut known = find_incident(&client, args.incident).await?;
+    follow(session, &client, &mut known, args.until, (&args.limit, EarlierEntries::Skipped)).await
+}
+
+/// Prints the timeline until the incident has the status, then the result.
+pub(super) async fn follow(
+    session: &mut Session,
+    client: &Client,
+    known: &mut Typed<Incident>,
+    until: AwaitedStatus,
+    (limit, earlier): (&WaitTimeout, EarlierEntries),
+) -> anyhow::Result<Exit> {
     let clock = session.clock().clone();
-    let limit = args.limit.0.unwrap_or(Duration::MAX);
-    let waited = within(&*clock, limit, wait(session, &client, &mut known, args.until)).await;
+    let waited =
+        within(&*clock, limit.0.unwrap_or(Duration::MAX), wait(session, client, known, until, earlier)).await;
     match waited {
         Some(done) => done?,
         None => {
-            let (name, status) = (headline(&known), known.status.as_str());
+            let (name, status) = (headline(known), known.status.as_str());
             return Err(CliError::timed_out(format!("timed out: {name} is still {status}")).into());
         }
     }
     let now = session.now();
     if session.out.is_text() {
-        session.out.note(&format!("{} is {}", headline(&known), known.status.as_str()));
+        session.out.note(&format!("{} is {}", headline(known), known.status.as_str()));
         return Ok(Exit::Ok);
     }
-    session.out.object("incident", &known, |_| String::new(), now)?;
+    session.out.object("incident", known, |_| String::new(), now)?;
     Ok(Exit::Ok)
 }
 
@@ -122,6 +147,7 @@ async fn wait(
     client: &Client,
     known: &mut Typed<Incident>,
     until: AwaitedStatus,
+    earlier: EarlierEntries,
 ) -> anyhow::Result<()> {
     if until.is_reached(known) {
         return Ok(());
@@ -130,9 +156,10 @@ async fn wait(
     let mut changes =
         Updates::new(client, UpdateFilter { incidents: true, entries: true, incident_id: Some(id.clone()) });
     let mut seen = SeenIds::default();
-    // Skip earlier entries; `pd log` shows them.
-    for entry in log::latest(client, Some(&id), ENTRIES_MAX).await?.items {
-        seen.add(&entry.head.id);
+    if earlier == EarlierEntries::Skipped {
+        for entry in log::latest(client, Some(&id), ENTRIES_MAX).await?.items {
+            seen.add(&entry.head.id);
+        }
     }
     loop {
         let reached = match changes.next().await? {
@@ -146,6 +173,7 @@ async fn wait(
             }
             // The stream does not repeat incidents that were resolved while disconnected.
             Update::Synced => {
+                print_missed(session, client, &id, &mut seen).await?;
                 *known = client.find_incident(&id).await?;
                 until.is_reached(known)
             }
@@ -161,8 +189,17 @@ async fn wait(
         }
     }
     // The entries that say who did it may arrive after the incident.
-    for entry in log::latest(client, Some(&id), ENTRIES_MAX).await?.items.iter().rev() {
-        print_entry(session, &mut seen, entry)?;
+    print_missed(session, client, &id, &mut seen).await
+}
+
+async fn print_missed(
+    session: &mut Session,
+    client: &Client,
+    id: &str,
+    seen: &mut SeenIds,
+) -> anyhow::Result<()> {
+    for entry in log::latest(client, Some(id), ENTRIES_MAX).await?.items.iter().rev() {
+        print_entry(session, seen, entry)?;
     }
     Ok(())
 }

@@ -31,31 +31,31 @@ Examples:
   $ pd watch --exec 'jq .title >> titles.txt'
   $ pd watch --exec 'espeak \"incident $PD_INCIDENT_NUMBER: $PD_INCIDENT_TITLE\"'
 
-  For a program:
+  As JSON Lines:
   $ pd watch -o jsonl";
 
 /// Print incidents as they change
 ///
-/// With --exec, a shell runs a command for each incident that opens. It gets the incident as JSON on standard input,
-/// and PD_INCIDENT_ID, _NUMBER, _TITLE, _STATUS, _URGENCY, _SERVICE, _KEY and _URL in its environment. At most four
-/// commands run at a time; their output goes to standard error. An incident that pages nobody for now opens when it
-/// pages a user.
+/// With --exec, runs a shell command for each new incident. The command receives the incident as JSON on standard
+/// input, and PD_INCIDENT_ID, _NUMBER, _TITLE, _STATUS, _URGENCY, _SERVICE, _KEY and _URL as environment variables. At
+/// most four commands run at a time, and their output goes to standard error. A held incident is treated as new when it
+/// starts paging.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Only this service, by name or id; may be given several times
+    /// Filter by service name or ID (repeatable)
     #[arg(long, value_name = "SERVICE")]
     service: Vec<String>,
-    /// Only with this urgency
+    /// Filter by urgency
     #[arg(long, value_name = "URGENCY", value_parser = ["high", "low"])]
     urgency: Option<String>,
-    /// Ring the terminal's bell and show a notification (OSC 9) when an incident opens
+    /// Ring the terminal bell and show a notification (OSC 9) when an incident opens
     #[arg(long)]
     notify: bool,
-    /// Run this shell command for each incident that opens
+    /// Run this shell command for each new incident
     #[arg(long, value_name = "COMMAND")]
     exec: Option<OsString>,
-    /// Timeout of that command
+    /// Timeout for the --exec command
     #[arg(long, value_name = "DURATION", default_value = "60s", requires = "exec", value_parser = length)]
     exec_limit: Duration,
 }
@@ -133,7 +133,9 @@ impl IncidentWatcher {
             Update::Synced => {
                 if session.out.is_text() && self.tracker.is_first_sync() {
                     let open = self.tracker.open_count();
-                    session.out.note(&format!("watching; {open} open now"));
+                    session
+                        .out
+                        .note(&format!("watching for changes; {}", view::count_of(open, "open incident")));
                 }
                 for id in self.tracker.synced() {
                     match client.incident(&id).await {

@@ -1,50 +1,52 @@
 //! `pd away`: says when a user is away, and lists who is.
 
-use http::Method;
+use std::time::Duration;
+
 use pd_base::kind::Kind;
-use pd_client::Request;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed::Absence;
 use pd_wire::rest::shifts::TimeAway;
 use pd_wire::rest::user::User;
-use serde_json::json;
+use pd_wire::{endpoints, param};
 
 use super::effect::Consent;
 use crate::error::Exit;
 use crate::lookup;
-use crate::output::{Cell, Column, column, escape, shrinking};
+use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
 use crate::session::Session;
-use crate::time_args::WallClock;
+use crate::time_args::{self, WallClock};
 
 const EXAMPLES: &str = "\
 Examples:
-  Both days count:
+  Dates are inclusive:
   $ pd away 'dec 28..jan 3'
   $ pd away 'friday 14:00..monday 9:00' --user bob --dry-run
 
-  Who is away, and when:
+  List time off:
   $ pd away
 
-  Back earlier, or not leaving after all:
+  Cancel time off or return early:
   $ pd away --cancel";
 
-/// Go off call for some days, or list who is away
+/// Add, list or cancel time off
 ///
-/// Shows first who stands in: the next in each rotation, who is told. Your overrides for that time end, and no level pages
-/// you while somebody else is there.
+/// Previews who will cover for you. The next user in each rotation takes your shifts and is notified. Your overrides in
+/// that period end, and escalation levels skip you as long as someone else is available.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// A day, or the first and the last with `..` between them
+    /// A date, or a range in the form `FIRST..LAST`
     #[arg(value_name = "WHEN")]
     when: Vec<String>,
-    /// User who is away [default: you]
+    /// User taking time off [default: you]
     #[arg(long, value_name = "USER")]
     user: Option<String>,
-    /// Take that time back; without one, all that is still to come
+    /// Cancel time off in the given range, or all remaining time off if no range is given
     #[arg(long)]
     cancel: bool,
-    /// Time zone, such as Europe/Berlin [default: that user's]
+    /// Time zone, such as Europe/Berlin [default: the user's time zone]
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
     #[command(flatten)]
@@ -53,35 +55,67 @@ pub(crate) struct Args {
 
 const COLUMNS: [Column<TimeAway>; 3] = [
     shrinking("USER", |it, _| Cell::new(it.user.name())),
-    column("FROM", |it, _| Cell::new(&it.start)),
-    column("UNTIL", |it, _| Cell::new(&it.end)),
+    column("FROM", |it, at| Cell::new(shown_range(it, at).0)),
+    column("UNTIL", |it, at| Cell::new(shown_range(it, at).1)),
 ];
+
+/// On a terminal, whole days are shown as the first and last day, the way they were typed.
+fn shown_range(absence: &TimeAway, times: &TimeFormat) -> (String, String) {
+    // The server's times are in the absent user's zone, in which the days are whole.
+    let midnight = |iso: &str| Timestamp::parse(iso.split_once("T00:00:00")?.0);
+    match midnight(&absence.start).zip(midnight(&absence.end)).filter(|_| times.relative) {
+        Some((first, end)) => {
+            let day = |at| Zone::utc().format_day(at, times.now);
+            (day(first), day(end.minus(Duration::from_hours(24))))
+        }
+        None => (times.date(&absence.start), times.date(&absence.end)),
+    }
+}
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     if args.when.is_empty() && !args.cancel {
         session.out.check_columns(&COLUMNS)?;
-        let mut all = client.all::<TimeAway>(&Request::get("/absences")).await?;
+        let mut all = client.all(&endpoints::LIST_TIME_OFF.call()).await?;
         if let Some(user) = &args.user {
             let id = lookup::id(&client, Kind::User, user).await?;
             all.retain(|it| it.user.id == id);
         }
-        return session.list("absence", &all, &COLUMNS, "nobody is away");
+        let exit = session.list("absence", &all, &COLUMNS, "no time off scheduled")?;
+        super::shifts::note_zone(session, !all.is_empty());
+        return Ok(exit);
     }
     let user = lookup::find_as::<User>(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
     let clock = WallClock::of(args.zone.as_deref(), Some(&user.time_zone), session.now())?;
-    let (path, name) = (format!("/users/{}/absences", user.head.id), escape(&user.name));
-    let cancel = Request::command(Method::DELETE, &path, json!({}));
+    let name = escape(&user.name);
+    let cancel = endpoints::CANCEL_TIME_OFF.call_at(&user.head.id);
     if args.when.is_empty() {
-        return args.consent.submit(session, &client, cancel, &format!("{name} is not away any more")).await;
+        return args
+            .consent
+            .submit(session, &client, cancel, &format!("cancel all remaining time off for {name}"))
+            .await;
     }
-    let (start, end) = clock.parse_days(&args.when.join(" "))?;
-    let (span, start, end) = (clock.format_span(start, end), start.to_iso(), end.to_iso());
+    let typed = args.when.join(" ");
+    let (start, end) = if args.consent.yes {
+        clock.parse_days(&typed)?
+    } else {
+        time_args::parse_range(session, &clock, &typed)?
+    };
+    let zone = clock.formatter();
+    let span = if zone.is_whole_days(start, end) {
+        format!("on {} ({})", zone.format_range(start, end, session.now()), zone.label(start))
+    } else {
+        clock.format_span(start, end)
+    };
+    let (start, end) = (start.to_iso(), end.to_iso());
     let (request, what) = match args.cancel {
-        true => (cancel.with("since", start).with("until", end), format!("{name} is not away {span}")),
+        true => (
+            cancel.with(param::SINCE, start).with(param::UNTIL, end),
+            format!("cancel time off for {name} {span}"),
+        ),
         false => (
-            Request::command(Method::POST, path, json!(One(Absence { start, end }))),
-            format!("{name} is away {span}"),
+            endpoints::ADD_TIME_OFF.send_to(&user.head.id, One(Absence { start, end })),
+            format!("time off for {name} {span}"),
         ),
     };
     args.consent.submit(session, &client, request, &what).await

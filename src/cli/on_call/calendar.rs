@@ -1,25 +1,27 @@
 //! `pd calendar`: manages calendars of holidays and leave, which take users off call.
 
+mod options;
+mod preview;
+
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use http::Method;
 use pd_base::encoding;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_client::names::shorten;
-use pd_client::{Request, Timeouts};
+use pd_client::{Client, Timeouts};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed::{Calendar, CalendarUpdate};
-use pd_wire::rest::reference::ReferenceInput;
-use serde_json::json;
 
+use self::options::FeedOptions;
 use super::effect::Consent;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::incidents::view::{count_of, names};
-use crate::object::{NamePart, Object, Removal, takes};
+use crate::object::{Name, NamePart, Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::{lookup, time_args};
@@ -28,9 +30,9 @@ use crate::{lookup, time_args};
 const BYTES_MAX: u64 = 15 << 20;
 const IMPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
-/// Manage calendars of holidays and leave
+/// Manage holiday and time-off calendars
 ///
-/// Users are off call during the events of their calendars.
+/// Users are off call during the events in their calendars.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -39,36 +41,42 @@ pub(crate) struct Args {
 
 /// How many times are shown in which all users of a layer are absent.
 const ABSENT_SHOWN: usize = 10;
+/// How many ignored events and unmatched names an import lists.
+const IGNORED_SHOWN: usize = 20;
 
 const IMPORT_EXAMPLES: &str = "\
 Examples:
-  Ann is off call on these days:
-  $ pd calendar import leave.ics --name 'leave of ann' --user ann
+  Import Ann's time off:
+  $ pd calendar import leave.ics --name 'ann time off' --user ann
 
-  Public holidays of several people, which the server reads again each hour:
-  $ pd calendar import https://example.org/holidays.ics --name holidays --user ann --user bob";
+  Subscribe several users to a public holiday calendar, refreshed every hour:
+  $ pd calendar import https://example.org/holidays.ics --name holidays --user ann --user bob
 
-/// Import an iCalendar file, or follow one by its URL
+  Subscribe everyone to the company's leave feed:
+  $ pd calendar import https://hr.example.org/leave.ics --name leave --all-users";
+
+/// Import an iCalendar file or subscribe to a calendar URL
 ///
-/// Replaces a calendar of the same name. During its events the users are off call, and the next user of each rotation
-/// stands in. All-day events follow each user's own time zone. Recurring events are read for two years ahead. Events
-/// that take nobody off call are listed: cancelled ones, those marked as free, those without a duration, and those that
-/// cannot be read.
+/// Replaces any calendar with the same name, keeping its filter. Only events that look like time off count, and an event
+/// that names someone applies only to that user. Use `pd calendar preview` to see the decision for each event. All-day
+/// events use each user's time zone. Recurring events are expanded two years ahead.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = IMPORT_EXAMPLES)]
 struct Import {
-    /// iCalendar file, or its URL; `-` reads standard input
+    /// iCalendar file or URL; `-` reads standard input
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// Name of the calendar
     #[arg(long, value_name = "NAME")]
     name: String,
-    /// Absent user, by name, e-mail address or id, or `me`; may be given several times
-    #[arg(long, value_name = "USER", required = true)]
+    /// User the calendar applies to: name, email, ID or `me` (repeatable)
+    #[arg(long, value_name = "USER", required_unless_present = "all_users")]
     user: Vec<String>,
-    /// Time zone of all-day events [default: each user's own]
+    /// Time zone for all-day events [default: each user's time zone]
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
+    #[command(flatten)]
+    options: FeedOptions,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -76,37 +84,48 @@ struct Import {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     Import(Import),
+    Preview(preview::Args),
     /// List calendars
     #[command(after_long_help = "Examples:\n  $ pd calendar list")]
     List,
-    /// Change the name or the users of a calendar
-    #[command(after_long_help = "Examples:\n  $ pd calendar set holidays --user ann,bob,hana")]
+    /// Show a calendar
+    #[command(after_long_help = "Examples:\n  $ pd calendar show holidays")]
+    #[command(mut_arg("name", takes(Kind::Calendar)))]
+    Show(Name),
+    /// Change a calendar's name, users or filter
+    #[command(
+        after_long_help = "Examples:\n  $ pd calendar set holidays --user ann,bob,hana\n  $ pd calendar set leave --exclude training --alias 'Annie Lee=ann'"
+    )]
     Set {
-        /// Name or id
+        /// Name or ID
         #[arg(value_name = "CALENDAR")]
         calendar: String,
         /// New name
         #[arg(long, value_name = "NEW")]
         name: Option<String>,
-        /// All its users, with commas
+        /// Replace the calendar's users (comma-separated)
         #[arg(long, value_name = "USER", value_delimiter = ',')]
         user: Vec<String>,
         #[command(flatten)]
+        options: FeedOptions,
+        #[command(flatten)]
         consent: Consent,
     },
-    /// Delete a calendar and its absences
+    /// Delete a calendar and its time off
     #[command(after_long_help = "Examples:\n  $ pd calendar delete holidays\n  $ pd calendar delete P1A2B3C")]
     #[command(mut_arg("name", takes(Kind::Calendar)))]
     Delete(Removal),
 }
 
-const COLUMNS: [Column<Calendar>; 6] = [
+const COLUMNS: [Column<Calendar>; 8] = [
     shrinking("NAME", |it, _| Cell::new(&it.name)),
-    shrinking("USERS", |it, _| Cell::new(names(&it.users))),
-    column("EVENTS", |it, _| Cell::new(it.absences.len().to_string())),
+    shrinking("USERS", |it, _| Cell::new(user_names(it))),
+    column("EVENTS", |it, _| Cell::new(event_count(it).to_string())),
     column("ID", |it, _| Cell::new(&it.head.id)),
     wide("HOST", |it, _| Cell::optional(&it.host)),
     wide("PROBLEM", |it, _| Cell::optional(&it.problem).tone(Tone::Bad)),
+    wide("FILTER", |calendar, _| Cell::optional(&describe_filter(calendar))),
+    wide("USER-AGENT", |calendar, _| Cell::optional(&calendar.user_agent)),
 ];
 
 const CALENDARS: Object<Calendar> = Object::new(Kind::Calendar, &COLUMNS);
@@ -114,32 +133,23 @@ const CALENDARS: Object<Calendar> = Object::new(Kind::Calendar, &COLUMNS);
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Import(args) => import(session, args).await,
-        Command::Set { calendar, name, user, consent } => {
-            let client = session.client().await?;
+        Command::Preview(args) => preview::run(session, args).await,
+        Command::Set { calendar, name, user, options, consent } => {
+            let client = patient(&session.client().await?);
             let found = lookup::find_as::<Calendar>(&client, Kind::Calendar, &calendar).await?;
-            let users = lookup::ids(&client, Kind::User, &user)
-                .await?
-                .into_iter()
-                .map(|id| ReferenceInput::new(Kind::User, id));
-            let update = CalendarUpdate {
-                name,
-                users: (!user.is_empty()).then(|| users.collect()),
-                ..CalendarUpdate::default()
-            };
-            let request = Request::command(
-                Method::PUT,
-                format!("/calendars/{}/settings", found.head.id),
-                json!(One(update)),
-            );
+            let update = CalendarUpdate { name, ..options.request(&client, &user).await? };
+            let request = endpoints::UPDATE_CALENDAR_SETTINGS.send_to(&found.head.id, One(update));
             consent
-                .submit(session, &client, request, &format!("the calendar {} changes", escape(&found.name)))
+                .submit(session, &client, request, &format!("update calendar {}", escape(&found.name)))
                 .await
         }
+        Command::Show(args) => CALENDARS.show_columns(session, &args).await,
         Command::List => CALENDARS.list(session, NamePart::default()).await,
         Command::Delete(args) => {
             let what = |it: &Calendar| format!("delete the calendar {}", escape(&it.name));
             match CALENDARS.remove(session, &args, what).await? {
-                Some(gone) => CALENDARS.print(session, &gone, |_| "the calendar is deleted".to_owned()),
+                Some(gone) => CALENDARS
+                    .print(session, &gone, |_| format!("deleted the calendar {}", escape(&gone.name))),
                 None => Ok(Exit::Ok),
             }
         }
@@ -147,63 +157,116 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
-    let url = args.file.to_str().filter(|text| text.contains("://")).map(str::to_owned);
-    let ical = url.is_none().then(|| content(&args.file)).transpose()?;
+    let source = with_source(CalendarUpdate::default(), &args.file)?;
     let client = session.client().await?;
-    let ids = lookup::ids(&client, Kind::User, &args.user).await?;
     let calendar = CalendarUpdate {
         name: Some(args.name.clone()),
-        users: Some(ids.into_iter().map(|id| ReferenceInput::new(Kind::User, id)).collect()),
-        absences: None,
-        ical,
-        url,
+        ical: source.ical,
+        url: source.url,
         time_zone: args.zone,
+        ..args.options.request(&client, &args.user).await?
     };
-    let known = client.all::<Calendar>(&Request::get("/calendars")).await?;
-    let (method, path, to) = match known.iter().find(|it| it.name == args.name) {
-        Some(known) => (Method::PUT, format!("/calendars/{}", &known.head.id), "replace"),
-        None => (Method::POST, "/calendars".to_owned(), "create"),
+    let known = client.all(&endpoints::LIST_CALENDARS.call()).await?;
+    let (call, to) = match known.iter().find(|it| it.name == args.name) {
+        Some(known) => (endpoints::UPDATE_CALENDAR.send_to(&known.head.id, One(calendar.clone())), "replace"),
+        None => (endpoints::CREATE_CALENDAR.send(One(calendar.clone())), "create"),
     };
     let what = format!("{to} the calendar {}", escape(&args.name));
     if let Some(exit) = args.dry.report(session, "calendar", &calendar, &what)? {
         return Ok(exit);
     }
-    // The server may take its time for a download.
-    let client = client.with_timeouts(Timeouts { attempt: IMPORT_TIMEOUT, ..client.patience() });
-    let made = client.submit::<Calendar>(method, &path, json!(One(calendar))).await?;
+    let made = patient(&client).submit(call).await?;
     let now = session.now();
     CALENDARS.print(session, &made, |_| describe_import(&made, now))
 }
 
+/// The server may take its time for a download.
+fn patient(client: &Client) -> Client {
+    client.clone().with_timeouts(Timeouts { attempt: IMPORT_TIMEOUT, ..client.patience() })
+}
+
+/// Adds a URL, or the contents of a file, to a request.
+fn with_source(request: CalendarUpdate, source: &Path) -> anyhow::Result<CalendarUpdate> {
+    let url = source.to_str().filter(|text| text.contains("://")).map(str::to_owned);
+    let ical = url.is_none().then(|| content(source)).transpose()?;
+    Ok(CalendarUpdate { ical, url, ..request })
+}
+
+fn user_names(calendar: &Calendar) -> String {
+    if calendar.all_users { "all users".to_owned() } else { names(&calendar.users) }
+}
+
+fn event_count(calendar: &Calendar) -> usize {
+    calendar.absences.len() + calendar.user_absences.iter().map(|entry| entry.absences.len()).sum::<usize>()
+}
+
+/// The filter as the options that would set it.
+fn describe_filter(calendar: &Calendar) -> Option<String> {
+    let filter = calendar.filter.as_ref()?;
+    let mut options = Vec::new();
+    for (option, mode) in [("events", &filter.events), ("people", &filter.people)] {
+        options.extend(mode.iter().map(|mode| format!("--{option} {mode}")));
+    }
+    for (option, terms) in
+        [("include", &filter.include), ("exclude", &filter.exclude), ("only", &filter.only)]
+    {
+        options
+            .extend(terms.iter().flatten().map(|term| format!("--{option} {}", encoding::shell_quote(term))));
+    }
+    for (alias, id) in &filter.aliases {
+        let id = id.as_deref().unwrap_or_default();
+        let user = calendar.users.iter().find(|user| user.id == id).map_or(id, |user| user.name());
+        options.push(format!("--alias {}", encoding::shell_quote(&format!("{alias}={user}"))));
+    }
+    Some(options.join(" "))
+}
+
 fn describe_import(made: &Calendar, now: Timestamp) -> String {
     let events = |calendar: &Calendar| {
-        let events = count_of(calendar.absences.len(), "event");
-        format!("{events} of {}: {}", escape(&calendar.name), escape(&names(&calendar.users)))
+        let events = count_of(event_count(calendar), "event");
+        format!("{events} in {} for {}", escape(&calendar.name), escape(&user_names(calendar)))
     };
     let import = made.import.clone().unwrap_or_default();
     let mut lines = vec![events(made)];
-    lines.extend(made.host.iter().map(|host| format!("it is read again from {} each hour", escape(host))));
+    lines.extend(made.host.iter().map(|host| format!("refreshed from {} every hour", escape(host))));
     // Users in other time zones get a calendar of their own, with other times.
     lines.extend(import.others.iter().map(events));
+    let individual = made.user_absences.iter().map(|entry| {
+        format!("{}: {}", escape(&names(&entry.users)), count_of(entry.absences.len(), "event"))
+    });
+    lines.extend(shorten(individual, ABSENT_SHOWN, "more; run `pd away` to see all time off"));
     if let Some(next) = made.absences.iter().find(|it| Timestamp::parse(&it.end).is_some_and(|end| end > now))
     {
         let (start, end) = (time_args::zoned_time(&next.start), time_args::zoned_time(&next.end));
-        lines.push(format!("next off call from {start} to {end}"));
+        lines.push(format!("next time off: from {start} to {end}"));
     }
     let absent = import
         .absent_layers
         .iter()
         .map(|layer| super::schedule::describe_absence(layer, time_args::zoned_time));
-    lines.extend(shorten(absent, ABSENT_SHOWN, "more: `pd check --weeks 26` shows all"));
-    for skipped in &import.skipped {
+    lines.extend(shorten(absent, ABSENT_SHOWN, "more; run `pd check --weeks 26` to see all"));
+    let warnings =
+        import.warnings.iter().map(|text| format!("{}: {}", Tone::Warning.paint("warning"), escape(text)));
+    lines.extend(shorten(warnings, ABSENT_SHOWN, "more; run `pd check --weeks 26` to see all"));
+    for skipped in import.skipped.iter().take(IGNORED_SHOWN) {
         let (event, reason) = (escape(&skipped.event), escape(&skipped.reason));
         lines.push(format!("{}: {event} {reason}", Tone::Warning.paint("ignored")));
     }
-    if import.more_skipped > 0 {
-        lines.push(format!("and {} more are ignored", import.more_skipped));
+    let more = import.more_skipped + import.skipped.len().saturating_sub(IGNORED_SHOWN);
+    if more > 0 {
+        lines.push(format!("{more} more events were ignored; use `pd calendar preview` to see them"));
+    }
+    lines.extend(preview::describe_unmatched(&import.unmatched, IGNORED_SHOWN));
+    if let Some(count) = import.doubtful_events {
+        lines.push(format!(
+            "{}: this calendar applies every event to all of its users, including {} that may not be their time off; \
+             add --events auto --people auto to filter it",
+            Tone::Warning.paint("warning"),
+            count_of(count, "event")
+        ));
     }
     if import.past > 0 {
-        lines.push(format!("{} more are in the past", import.past));
+        lines.push(format!("skipped {}", count_of(import.past, "past event")));
     }
     lines.join("\n")
 }
@@ -220,7 +283,7 @@ fn content(file: &Path) -> anyhow::Result<String> {
         .with_context(|| format!("cannot read {}", file.display()))?;
     if bytes.len() as u64 > BYTES_MAX {
         anyhow::bail!(CliError::usage(
-            "the calendar is longer than 15 MiB",
+            "the calendar is larger than 15 MiB",
             "export only future events, or leave out attachments"
         ));
     }

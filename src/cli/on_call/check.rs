@@ -1,11 +1,13 @@
 //! `pd check`: checks that escalation policies always reach someone.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
-use pd_client::Request;
 use pd_wire::rest::analysis::{Check, Finding, Period};
+use pd_wire::rest::reference::Reference;
+use pd_wire::{endpoints, param};
 
 use super::mail_relays::MailRelays;
 use crate::error::Exit;
@@ -18,60 +20,68 @@ const EXAMPLES: &str = "\
 Examples:
   $ pd check
 
-  In a pipeline, half a year ahead, failing on warnings:
+  In CI, check six months ahead and fail on warnings:
   $ pd check --weeks 26 --strict
 
   As JSON:
   $ pd check -o json
 
-Exit code: 0 ok, 9 problems found (with --strict also warnings), others as usual.";
+Exits with code 0 if the check passes, or 9 if it finds problems (or warnings, with --strict).";
 
 /// Maximum number of times shown per finding.
 const SPANS_SHOWN: usize = 10;
 
 /// Check that escalation policies always reach someone
 ///
-/// Checks every escalation policy for each moment of the weeks ahead and for both urgencies: some level must reach a
-/// user by a contact method that the server can send to. Finds gaps in schedules, levels and policies that lead to
-/// nobody, and users who cannot be reached. It compares intervals between changes of the schedules, so no gap is
-/// missed. For administrators, the server also tests its mail relays, without sending a mail.
+/// Checks every escalation policy over the coming weeks, for both urgencies: at all times, at least one level must
+/// reach a user through a contact method that the server can deliver to. Reports schedule gaps, levels and policies
+/// that page no one, and unreachable users. It checks every interval between schedule changes, so no gap is missed. For
+/// admins, the server also tests its SMTP relays without sending any email.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
     /// Number of weeks to check
     #[arg(long, value_name = "WEEKS", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=26))]
     weeks: u8,
-    /// Fail on warnings, too
+    /// Treat warnings as failures
     #[arg(long)]
     strict: bool,
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let request = Request::get("/check").with("weeks", args.weeks.to_string());
+    let request = endpoints::CHECK_COVERAGE.call().with(param::WEEKS, args.weeks);
     let mut check = client.one::<Check>(&request).await?.into_inner();
     // Without the state of the relays, the rest of the check still holds.
     if let Ok(relays) = MailRelays::test(&client).await {
         relays.add_to(&mut check);
     }
     let now = session.now();
-    session.out.object("check", &check, |_| describe(&check, args.weeks), now)?;
+    session.out.object("check", &check, |_| describe(&check, &args), now)?;
     let found = check.problems > 0 || args.strict && check.warnings > 0;
     Ok(if found { Exit::ProblemsFound } else { Exit::Ok })
 }
 
-fn describe(check: &Check, weeks: u8) -> String {
+fn describe(check: &Check, args: &Args) -> String {
     let mut lines = Vec::new();
-    for finding in &check.findings {
-        let severity = &finding.severity;
-        let tone = if severity == "problem" { Tone::Bad } else { Tone::Warning };
-        lines.push(format!("{}: {}", tone.paint(&escape(severity)), escape(&finding.summary)));
-        lines.extend(spans(finding));
+    let mut problems = check.problems;
+    let mut warnings = check.warnings;
+    for row in rows(&check.findings) {
+        // Problems are listed first, so a row's first finding is its most severe.
+        let [first, merged @ ..] = &row[..] else { continue };
+        let tone = if is_problem(first) { Tone::Bad } else { Tone::Warning };
+        lines.push(format!("{}: {}", tone.paint(&escape(&first.severity)), escape(&summary(&row))));
+        lines.extend(spans(first));
+        // The totals count rows, so that they match what is printed.
+        for finding in merged {
+            let total = if is_problem(finding) { &mut problems } else { &mut warnings };
+            *total = total.saturating_sub(1);
+        }
     }
     if check.more > 0 {
-        lines.push(format!("{} more are not shown", check.more));
+        lines.push(format!("{} more not shown", check.more));
     }
-    let weeks = if weeks == 1 { "week".to_owned() } else { count_of(weeks, "week") };
+    let weeks = if args.weeks == 1 { "week".to_owned() } else { count_of(args.weeks, "week") };
     let looked_at = format!(
         "checked {}, {}, {} and {} for the next {weeks}",
         count_of(check.policies, "policy"),
@@ -79,15 +89,56 @@ fn describe(check: &Check, weeks: u8) -> String {
         count_of(check.schedules, "schedule"),
         count_of(check.users, "user")
     );
-    let (problems, warnings) = (check.problems, check.warnings);
-    lines.push(if problems == 0 {
-        let all = Tone::Good.paint("ok: escalation policies always reach someone");
-        format!("{all}; {}; {looked_at}", count_of(warnings, "warning"))
+    let warning_count = count_of(warnings, "warning");
+    let verdict = if problems > 0 {
+        format!("{}, {warning_count}", count_of(problems, "problem"))
+    } else if args.strict && warnings > 0 {
+        format!("{}: {warning_count} with --strict", Tone::Bad.paint("failed"))
     } else {
-        let (problems, warnings) = (count_of(problems, "problem"), count_of(warnings, "warning"));
-        format!("{problems}, {warnings}; {looked_at}")
-    });
+        format!("{}; {warning_count}", Tone::Good.paint("ok: escalation policies always reach someone"))
+    };
+    lines.push(format!("{verdict}; {looked_at}"));
     lines.join("\n")
+}
+
+fn is_problem(finding: &Finding) -> bool {
+    finding.severity == "problem"
+}
+
+/// The user whose setup a finding is about. The last resort is an account setting, and has its own row.
+fn user_of(finding: &Finding) -> Option<&Reference> {
+    let user =
+        finding.subject.as_ref().filter(|subject| subject.kind.trim_end_matches("_reference") == "user");
+    user.filter(|_| finding.spans.is_empty() && !finding.kind.starts_with("last_resort"))
+}
+
+/// One row for all findings about a user, and one for each other finding.
+fn rows(findings: &[Finding]) -> Vec<Vec<&Finding>> {
+    let mut rows: Vec<Vec<&Finding>> = Vec::new();
+    let mut row_of_user = BTreeMap::new();
+    for finding in findings {
+        let row =
+            user_of(finding).map_or(rows.len(), |user| *row_of_user.entry(&user.id).or_insert(rows.len()));
+        match rows.get_mut(row) {
+            Some(row) => row.push(finding),
+            None => rows.push(vec![finding]),
+        }
+    }
+    rows
+}
+
+/// Joins a row's summaries, naming the user only once.
+fn summary(row: &[&Finding]) -> String {
+    let [first, others @ ..] = row else { return String::new() };
+    let name = user_of(first).map_or("", |user| user.name());
+    let mut text = first.summary.clone();
+    for finding in others {
+        let summary = finding.summary.strip_prefix("user ").unwrap_or(&finding.summary);
+        let rest = summary.strip_prefix(name).unwrap_or(&finding.summary);
+        text.push_str(". Also: ");
+        text.push_str(rest.trim_start_matches([':', ' ']));
+    }
+    text
 }
 
 fn spans(finding: &Finding) -> Vec<String> {
@@ -98,7 +149,7 @@ fn spans(finding: &Finding) -> Vec<String> {
     let more = lines.len().saturating_sub(SPANS_SHOWN) + finding.more_spans;
     lines.truncate(SPANS_SHOWN);
     if more > 0 {
-        lines.push(format!("  and {more} more times"));
+        lines.push(format!("  and {more} more"));
     }
     lines
 }

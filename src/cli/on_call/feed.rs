@@ -1,21 +1,19 @@
 //! `pd feed`: manages secret URLs by which calendar programs read shifts, and screens a board.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::Request;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed::{Feed, FeedCreate};
 use pd_wire::rest::reference::ReferenceInput;
-use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::lookup;
-use crate::object::{NamePart, Object, Removal, takes};
+use crate::object::{Name, NamePart, Object, Removal, takes};
 use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::Session;
 
-/// Manage iCalendar feeds of shifts, and boards for screens
+/// Manage iCalendar shift feeds and wallboards
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -28,7 +26,7 @@ Examples:
   $ pd feed create --schedule primary
   $ pd feed create --board ops";
 
-/// Create a feed; its URL is shown once
+/// Create a feed; its URL is shown only once
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
@@ -42,13 +40,13 @@ struct Create {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 struct FeedOwner {
-    /// Shifts of this user in all schedules
+    /// Feed of this user's shifts across all schedules
     #[arg(long, value_name = "USER")]
     user: Option<String>,
-    /// All shifts of this schedule
+    /// Feed of all shifts in this schedule
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<String>,
-    /// A page for a screen, with the open incidents of this team and who is on call
+    /// Wallboard showing this team's open incidents and who is on call
     #[arg(long, value_name = "TEAM")]
     board: Option<String>,
 }
@@ -59,9 +57,13 @@ enum Command {
     /// List feeds, without their secrets
     #[command(after_long_help = "Examples:\n  $ pd feed list")]
     List,
+    /// Show a feed, without its secret
+    #[command(after_long_help = "Examples:\n  $ pd feed show P1A2B3C")]
+    #[command(mut_arg("name", |id| takes(Kind::Feed)(id).help("Feed ID")))]
+    Show(Name),
     /// Delete a feed
     #[command(after_long_help = "Examples:\n  $ pd feed delete P1A2B3C")]
-    #[command(mut_arg("name", |id| takes(Kind::Feed)(id).help("Id of the feed")))]
+    #[command(mut_arg("name", |id| takes(Kind::Feed)(id).help("Feed ID")))]
     Delete(Removal),
 }
 
@@ -76,11 +78,13 @@ const FEEDS: Object<Feed> = Object::new(Kind::Feed, &COLUMNS);
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Create(args) => create(session, args).await,
+        Command::Show(args) => FEEDS.show_columns(session, &args).await,
         Command::List => FEEDS.list(session, NamePart::default()).await,
         Command::Delete(args) => {
             let what = |it: &Feed| format!("delete the feed {}", escape(&it.head.id));
             match FEEDS.remove(session, &args, what).await? {
-                Some(gone) => FEEDS.print(session, &gone, |_| "the feed is deleted".to_owned()),
+                Some(gone) => FEEDS
+                    .print(session, &gone, |_| format!("deleted the feed for {}", escape(gone.of.name()))),
                 None => Ok(Exit::Ok),
             }
         }
@@ -97,14 +101,17 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     };
     let of = lookup::find(&client, kind, &given).await?;
     let new = FeedCreate { of: ReferenceInput::new(kind, &of.head.id) };
-    let what = format!("create a feed of the {shown} of {}", escape(of.display_name().unwrap_or_default()));
+    let what =
+        format!("create a feed showing the {shown} for {}", escape(of.display_name().unwrap_or_default()));
     if let Some(exit) = args.dry.report(session, "feed", &new, &what)? {
         return Ok(exit);
     }
-    let feed = client.one::<Feed>(&Request::command(Method::POST, "/feeds", json!(One(new)))).await?;
+    let feed = client.one(&endpoints::CREATE_FEED.send(One(new))).await?;
     FEEDS.print(session, &feed, |_| escape(feed.url.as_deref().unwrap_or_default()))?;
     if session.out.is_text() {
-        session.out.note(&format!("anyone with this URL can read the {shown}; it is not shown again"));
+        session
+            .out
+            .note(&format!("anyone with this URL can view the {shown}; the URL will not be shown again"));
     }
     Ok(Exit::Ok)
 }

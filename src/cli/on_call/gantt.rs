@@ -39,7 +39,19 @@ pub(crate) struct Frame {
 
 /// Draws the chart, with dates above it and a mark for the current time.
 pub(crate) fn draw(rows: &[Row], frame: &Frame) -> String {
-    const COLORS: [Color; 5] = [Color::Cyan, Color::Green, Color::Yellow, Color::Magenta, Color::Blue];
+    // Red is for gaps. The indexed colors are readable on light and dark backgrounds.
+    const COLORS: [Color; 10] = [
+        Color::Cyan,
+        Color::Green,
+        Color::Yellow,
+        Color::Magenta,
+        Color::Blue,
+        Color::Indexed(208),
+        Color::Indexed(99),
+        Color::Indexed(211),
+        Color::Indexed(137),
+        Color::Indexed(66),
+    ];
     let mut names: Vec<&str> = rows.iter().flat_map(|row| &row.shifts).map(|it| &*it.user.name).collect();
     names.sort_unstable();
     names.dedup();

@@ -1,13 +1,12 @@
 //! `pd handoff`: what the next user is told, and the note for them.
 
-use http::Method;
-use pd_client::Request;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::shifts::Handoff;
-use serde_json::json;
+use pd_wire::rest::shifts::HandoffNoteUpdate;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::lookup;
 use crate::output::{TimeFormat, escape, escape_lines};
 use crate::session::{Session, read_stdin};
 
@@ -16,16 +15,16 @@ Examples:
   $ pd handoff
   $ pd handoff primary --note 'db-2 is rebuilding; ignore its lag until noon'";
 
-/// Show what the next shift is told, or leave it a note
+/// Show the handoff summary, or leave a note for the next shift
 ///
-/// At a handoff, the next user gets the incidents that are open, snoozed or held, and the note.
+/// At handoff, the incoming user receives the note and a list of open, snoozed and held incidents.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Schedule, by name or id [default: yours]
+    /// Schedule name or ID [default: that of your current or next shift]
     #[arg(value_name = "SCHEDULE")]
     schedule: Option<String>,
-    /// Replace the note; `-` reads standard input, and an empty text removes it
+    /// Set the handoff note; `-` reads standard input, and an empty string removes the note
     #[arg(long, value_name = "TEXT")]
     note: Option<String>,
     #[command(flatten)]
@@ -34,17 +33,21 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let schedule = lookup::schedule_or_own(&client, args.schedule.as_deref(), "me").await?;
-    let path = format!("/handoffs/{}", schedule.head.id);
+    let schedule = super::shifts::find_schedule(&client, args.schedule.as_deref(), "me", None).await?;
+    if args.schedule.is_none() && session.out.is_text() {
+        session.out.note(&format!("schedule {}", escape(&schedule.name)));
+    }
+
     let handoff = match args.note {
-        None => client.one::<Handoff>(&Request::get(path)).await?,
+        None => client.one(&endpoints::GET_HANDOFF.call_at(&schedule.head.id)).await?,
         Some(text) => {
-            let note = json!({"text": if text == "-" { read_stdin()? } else { text }.trim()});
-            let what = format!("replace the note of {}", escape(&schedule.name));
+            let note =
+                HandoffNoteUpdate { text: if text == "-" { read_stdin()? } else { text }.trim().to_owned() };
+            let what = format!("set the handoff note for {}", escape(&schedule.name));
             if let Some(exit) = args.dry.report(session, "note", &note, &what)? {
                 return Ok(exit);
             }
-            client.submit(Method::PUT, &path, json!({ "note": note })).await?
+            client.submit(endpoints::SET_HANDOFF_NOTE.send_to(&schedule.head.id, One(note))).await?
         }
     };
     session.out.object("handoff", &handoff, |time| describe(&handoff, time), session.now())?;
@@ -57,8 +60,8 @@ fn describe(handoff: &Handoff, time: &TimeFormat) -> String {
         let fate = note
             .passed_on_at
             .as_ref()
-            .map_or("for the next shift".to_owned(), |at| format!("passed on {}", time.phrase(at)));
-        lines.push(format!("note of {}, {fate}:\n{}\n", escape(note.by.name()), escape_lines(&note.text)));
+            .map_or("for the next shift".to_owned(), |at| format!("handed off {}", time.phrase(at)));
+        lines.push(format!("note from {}, {fate}:\n{}\n", escape(note.by.name()), escape_lines(&note.text)));
     }
     lines.extend(
         handoff.incidents.iter().map(|it| escape(&format!("{}: {}", it.standing, it.incident.name()))),
@@ -68,7 +71,7 @@ fn describe(handoff: &Handoff, time: &TimeFormat) -> String {
         handoff
             .incidents
             .is_empty()
-            .then(|| format!("nothing is open for {}", escape(handoff.schedule.name()))),
+            .then(|| format!("no open incidents for {}", escape(handoff.schedule.name()))),
     );
     lines.join("\n")
 }

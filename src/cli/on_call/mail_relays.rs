@@ -1,13 +1,12 @@
 //! Has the server test its mail relays; failures become findings of `pd check` and `pd doctor`.
 
-use http::Method;
-use pd_client::{Client, Error, Request, Typed};
+use pd_client::{Client, Error, Typed};
+use pd_wire::endpoints;
 use pd_wire::rest::analysis::{Check, Finding};
 use pd_wire::rest::mail_relay::MailRelay;
-use serde_json::json;
 
 /// The remedy if the server names none.
-const DEFAULT_REMEDY: &str = "check the relay and the network to it";
+const DEFAULT_REMEDY: &str = "check the relay and the network connection to it";
 
 /// Test results of the relays.
 pub(crate) struct MailRelays(Vec<MailRelay>);
@@ -16,9 +15,9 @@ impl MailRelays {
     /// Has the server test its relays. Only administrators may do that; other users get the latest results. A server
     /// without this API counts as having no relays.
     pub(crate) async fn test(client: &Client) -> Result<Self, Error> {
-        let test = Request::command(Method::POST, "/mail_relays/test", json!({}));
+        let test = endpoints::TEST_MAIL_RELAYS.call();
         let answer = match client.many(&test).await {
-            Err(Error::Auth { .. }) => client.many(&Request::get("/mail_relays")).await,
+            Err(Error::Auth { .. }) => client.many(&endpoints::LIST_MAIL_RELAYS.call()).await,
             answered => answered,
         };
         match answer {
@@ -63,7 +62,7 @@ impl MailRelays {
         let found = problems.iter().map(|(problem, todo)| Finding {
             severity: severity.to_owned(),
             kind: "mail_relay_refuses".to_owned(),
-            summary: format!("a mail relay takes no mail: {problem}; {todo}"),
+            summary: format!("an SMTP relay is not accepting email: {problem}; {todo}"),
             urgencies: vec!["high".to_owned(), "low".to_owned()],
             always: true,
             time_zone: "UTC".to_owned(),

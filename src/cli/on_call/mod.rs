@@ -14,6 +14,7 @@ pub(crate) mod overrides;
 pub(crate) mod policy;
 pub(crate) mod report;
 pub(crate) mod schedule;
+pub(crate) mod shifts;
 pub(crate) mod team;
 pub(crate) mod team_channel;
 pub(crate) mod user;

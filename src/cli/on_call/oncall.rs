@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
 use pd_wire::rest::oncall::Oncall;
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::schedule::{Entry, Schedule};
+use pd_wire::{endpoints, param};
 use serde_json::json;
 
 use crate::error::Exit;
-use crate::incidents::view::{names, time_cell};
+use crate::incidents::view::names;
 use crate::lookup;
 use crate::output::{Cell, Column, Format, column, escape, shrinking};
 use crate::session::Session;
@@ -23,38 +24,41 @@ Examples:
   Who is on call now:
   $ pd oncall
 
-  At a given time, by one policy:
+  At a given time, for one policy:
   $ pd oncall --at 2026-12-24T20:00 --policy database
 
   A user's shifts in the next four weeks:
   $ pd oncall --user ann --until 28d
 
-  For a program:
+  As JSON:
   $ pd oncall --schedule primary -o json";
 
 /// Show who is on call
 ///
-/// Lists users by escalation policy and level.
+/// Lists users by escalation policy and level. For an agenda by day, use `pd shifts`.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Time: `tomorrow 9:00`, ISO 8601, or from now, such as 3h
+    /// Time to check: `tomorrow 9:00`, ISO 8601, or an offset from now such as 3h
     #[arg(long, value_name = "TIME", default_value = "now")]
     at: String,
-    /// Include everyone who is on call until this time
+    /// Include everyone who is on call at any point before this time
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
     #[command(flatten)]
     clock: ZoneArgs,
-    /// Only this escalation policy, by name or id; may be given several times
+    /// Filter by escalation policy name or ID (repeatable)
     #[arg(long, value_name = "POLICY")]
     policy: Vec<String>,
-    /// Only this schedule, by name or id; may be given several times
+    /// Filter by schedule name or ID (repeatable)
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Vec<String>,
-    /// Only this user, by name, e-mail address or id, or `me`; may be given several times
+    /// Filter by user: name, email, ID or `me` (repeatable)
     #[arg(long, value_name = "USER")]
     user: Vec<String>,
+    /// Only your own shifts; the same as `--user me`
+    #[arg(long)]
+    me: bool,
     /// Maximum number of entries
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     limit: u32,
@@ -68,27 +72,31 @@ const COLUMNS: [Column<Oncall>; 6] = [
     }),
     column("USER", |it, _| Cell::new(it.user.name())),
     shrinking("SCHEDULE", |it, _| Cell::new(names(it.schedule.as_deref()))),
-    column("FROM", |it, at| time_cell(&it.start, at)),
-    column("UNTIL", |it, at| time_cell(&it.end, at)),
+    column("FROM", |it, at| Cell::optional(&it.start.as_ref().map(|start| at.date(start)))),
+    column("UNTIL", |it, at| Cell::optional(&it.end.as_ref().map(|end| at.date(end)))),
 ];
 
-pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+pub(crate) async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
+    if args.me {
+        args.user.push("me".to_owned());
+    }
     let now = session.now();
     let clock = args.clock.clock(now)?;
     let since = clock.parse_start(&args.at)?;
     let until = args.until.as_deref().map(|typed| clock.parse_end(typed, since)).transpose()?;
     let client = session.client().await?;
-    let mut request = Request::get("/oncalls").with("time_zone", "UTC");
+    let mut request = endpoints::LIST_ONCALLS.call().with(param::TIME_ZONE, "UTC");
     // The server decides what now is, so that changes of the last moment count.
     if since != now {
-        request = request.with("since", since.to_iso()).with("until", until.unwrap_or(since).to_iso());
+        request =
+            request.with(param::SINCE, since.to_iso()).with(param::UNTIL, until.unwrap_or(since).to_iso());
     } else if let Some(until) = until {
-        request = request.with("until", until.to_iso());
+        request = request.with(param::UNTIL, until.to_iso());
     }
     for (name, kind, given) in [
-        ("escalation_policy_ids[]", Kind::Policy, &args.policy),
-        ("schedule_ids[]", Kind::Schedule, &args.schedule),
-        ("user_ids[]", Kind::User, &args.user),
+        (param::POLICY_IDS, Kind::Policy, &args.policy),
+        (param::SCHEDULE_IDS, Kind::Schedule, &args.schedule),
+        (param::USER_IDS, Kind::User, &args.user),
     ] {
         for id in lookup::ids(&client, kind, given).await? {
             request = request.with(name, id);
@@ -100,7 +108,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let unasked = unused_schedule(&client, &id, since, until).await?;
             if let Some((name, _)) = unasked.as_ref().filter(|_| session.out.is_text()) {
                 let name = escape(name);
-                session.out.note(&format!("no escalation policy uses the schedule {name}: it pages nobody"));
+                session.out.note(&format!(
+                    "schedule {name} is not used by any escalation policy, so it pages no one"
+                ));
             }
             listed.items.extend(unasked.into_iter().flat_map(|(_, serving)| serving));
         }
@@ -113,11 +123,19 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         listed.items = users.into_values().map(Typed::read).collect::<Result<_, _>>()?;
     }
     session.out.list("user", &listed.items, &COLUMNS, now)?;
+    super::shifts::note_zone(session, listed.items.iter().any(|entry| entry.start.is_some()));
     if listed.items.is_empty() && session.out.is_text() {
-        session.out.note("nobody is on call");
+        let none = match args.user.as_slice() {
+            [] => "nobody is on call",
+            [only] if only == "me" => "you are not on call",
+            _ => "none of these users is on call",
+        };
+        session.out.note(none);
     }
     if listed.more {
-        session.out.note(&format!("there are more: --limit {}", (args.limit * 10).min(10_000)));
+        session
+            .out
+            .note(&format!("more entries match; use --limit {} to see more", (args.limit * 10).min(10_000)));
     }
     Ok(Exit::Ok)
 }
@@ -131,11 +149,12 @@ async fn unused_schedule(
 ) -> anyhow::Result<Option<(String, Vec<Typed<Oncall>>)>> {
     // A range of one second is the shortest that contains a shift.
     let end = until.unwrap_or(since).max(since.plus(Duration::from_secs(1)));
-    let request = Request::get(format!("/schedules/{id}"))
-        .with("since", since.to_iso())
-        .with("until", end.to_iso())
-        .with("overflow", "true")
-        .with("time_zone", "UTC");
+    let request = endpoints::GET_SCHEDULE
+        .call_at(id)
+        .with(param::SINCE, since.to_iso())
+        .with(param::UNTIL, end.to_iso())
+        .with(param::OVERFLOW, "true")
+        .with(param::TIME_ZONE, "UTC");
     let Schedule { head, name, escalation_policies, final_schedule, .. } =
         client.one::<Schedule>(&request).await?.into_inner();
     if !escalation_policies.is_empty() {

@@ -40,14 +40,14 @@ Examples:
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
-  On a terminal, pd prompts for the name:
+  In a terminal, pd asks you to confirm by typing the name:
   $ pd policy delete old
 
   $ pd policy delete old --confirm old";
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
-  Whoever is on call, then Ann and Bob together:
+  Page whoever is on call, then Ann and Bob together:
   $ pd policy create ops primary ann,bob --wait 10m --repeat 2";
 
 /// Create an escalation policy
@@ -56,16 +56,16 @@ Examples:
 struct Create {
     /// Name
     name: String,
-    /// The levels in order; each has schedules or users, with commas
+    /// Escalation levels in order, each a comma-separated list of schedules, users or teams (`team/NAME`)
     #[arg(value_name = "SCHEDULE|USER", required = true)]
     levels: Vec<String>,
-    /// How long each level has to acknowledge
+    /// Time to wait for an acknowledgment at each level before escalating
     #[arg(long, value_name = "DURATION", value_parser = time_args::length, default_value = "15m")]
     wait: Duration,
-    /// How often all levels are repeated
+    /// Number of times to repeat the policy
     #[arg(long, value_name = "NUMBER", default_value_t = 1)]
     repeat: u8,
-    /// Team that owns it
+    /// Owning team
     #[arg(long, value_name = "TEAM")]
     team: Vec<String>,
     #[command(flatten)]
@@ -78,15 +78,15 @@ enum Command {
     /// List escalation policies
     #[command(after_long_help = LIST_EXAMPLES)]
     List(NamePart),
-    /// Show an escalation policy, level by level
+    /// Show an escalation policy and its levels
     #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Policy)))]
     Show(Name),
-    /// Add, change and remove levels
+    /// Add, update or remove escalation levels
     #[command(subcommand)]
     Level(level::Command),
     #[command(flatten)]
     Change(Box<edit::Command<edit::on_call::Policy>>),
-    /// Delete an escalation policy that no service uses
+    /// Delete an escalation policy that is not used by any service
     #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Policy)))]
     Delete(Deletion),
 }
@@ -124,22 +124,25 @@ fn describe(policy: &EscalationPolicy, _: &TimeFormat) -> String {
     for (n, rule) in policy.escalation_rules.iter().enumerate() {
         let targets: Vec<String> = rule.targets.iter().map(target_name).collect();
         let minutes = rule.escalation_delay_in_minutes;
-        told += &format!("  level {}  {}, then after {minutes} min the next\n", n + 1, targets.join(", "));
+        told += &format!("  level {}  {}; escalates after {minutes} min\n", n + 1, targets.join(", "));
         if !rule.channels.is_empty() {
-            told += &format!("           posts in {}\n", escape(&names(&rule.channels)));
+            told += &format!("           posts to {}\n", escape(&names(&rule.channels)));
         }
     }
     match policy.num_loops {
         0 => told,
-        1 => told + "  repeated once\n",
-        loops => told + &format!("  repeated {loops} times\n"),
+        1 => told + "  repeats once\n",
+        loops => told + &format!("  repeats {loops} times\n"),
     }
 }
 
-/// `schedule primary`, `ann`
+/// `schedule primary`, `team ops`, `ann`
 fn target_name(target: &TargetLink) -> String {
     let name = escape(target.summary.as_ref().unwrap_or(&target.id));
-    if target.kind.starts_with("schedule") { format!("schedule {name}") } else { name }
+    match target.kind.trim_end_matches("_reference") {
+        kind @ ("schedule" | "team") => format!("{kind} {name}"),
+        _ => name,
+    }
 }
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {

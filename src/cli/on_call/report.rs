@@ -5,16 +5,17 @@ mod promise;
 use std::path::Path;
 use std::time::Duration;
 
-use http::Method;
 use jiff::ToSpan as _;
 use jiff::civil::Date;
 use pd_base::kind::Kind;
 use pd_base::zone::Zone;
-use pd_client::{Client, Request, Timeouts, Typed};
+use pd_client::{Client, Timeouts, Typed};
+use pd_wire::endpoint::Call;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::report::{NoiseRow, PersonRow, Rating, Report, ServiceRow, WorkingTimes};
+use pd_wire::{endpoints, param};
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::error::{CliError, Exit};
 use crate::input::file_or_stdin;
@@ -31,7 +32,7 @@ Examples:
   $ pd report people --month last --holidays holidays.ics -o csv
   $ pd report people --since 2026-01-01 --schedule primary --night 20-8";
 
-/// Report on people, services, noise and the promise
+/// Report on on-call load, services, alert noise and SLOs
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -41,27 +42,29 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     People(People),
-    /// Show the time to acknowledge and to resolve, per service
+    /// Show time to acknowledge and time to resolve for each service
     #[command(after_long_help = "Examples:\n  $ pd report services --month 2026-11")]
     Services(OfServices),
-    /// Show which alerts page most, and whether they are worth it
+    /// Show which alerts page most often and whether they are actionable
     ///
-    /// AGAIN: fired again within a day after it was resolved. NO STEP: resolved without a note, a link, a status update or
-    /// bringing somebody in.
+    /// RE-FIRED counts incidents that fired again within a day of being resolved. NO ACTION counts incidents that were
+    /// resolved with no note, link, status update or additional responder. In CSV, these columns are `again` and
+    /// `no step`.
     #[command(after_long_help = "Examples:\n  $ pd report noise --since 7d --service shop")]
     Noise(OfServices),
-    /// Show how well the server has kept its promise
+    /// Show how well the server met its SLOs
     ///
-    /// The share of events that it accepted, the share of urgent first pages that a provider had within 5 s of their event,
-    /// the time that it was away, and each miss with its cause.
+    /// Reports the percentage of events accepted, the percentage of high-urgency first pages handed to a provider
+    /// within 5 seconds of the event, total downtime, and each miss with its cause.
+    #[command(visible_alias = "slo")]
     #[command(
         after_long_help = "Examples:\n  $ pd report promise\n  $ pd report promise --month last -o json"
     )]
     Promise(Period),
-    /// Say whether an incident was worth waking you
+    /// Rate whether an incident was worth being paged for
     #[command(after_long_help = "Examples:\n  $ pd report rate 12 no")]
     Rate {
-        /// Incident, by number, id or dedup key
+        /// Incident number, ID or dedup key
         #[arg(value_name = "INCIDENT")]
         incident: String,
         /// yes or no
@@ -70,21 +73,22 @@ enum Command {
     },
 }
 
-/// Show hours on call and pages, per person and month
+/// Show on-call hours and pages per person and month
 ///
-/// Each hour and page counts once, by that person's clock: as a holiday, else as a weekend, else as a night or a day.
+/// Each hour and page is counted once, in the person's time zone, under the first category that applies: holiday,
+/// weekend, night or day.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = PEOPLE_EXAMPLES)]
 struct People {
     #[command(flatten)]
     of: OfServices,
-    /// Only the hours in these schedules
+    /// Only count hours in these schedules
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Vec<String>,
-    /// Hours of the night
+    /// Hours that count as night
     #[arg(long, value_name = "HOURS", default_value = "22:00-06:00")]
     night: String,
-    /// Public holidays: iCalendar files, or dates such as 2026-12-25, with commas
+    /// Public holidays, as iCalendar files or dates such as 2026-12-25 (comma-separated)
     #[arg(long, value_name = "FILE|DATE", value_delimiter = ',')]
     holidays: Vec<String>,
 }
@@ -93,20 +97,20 @@ struct People {
 struct OfServices {
     #[command(flatten)]
     period: Period,
-    /// Only the incidents of these services
+    /// Only count incidents for these services
     #[arg(long, value_name = "SERVICE")]
     service: Vec<String>,
 }
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Period {
-    /// A month: 2026-11, `this` or `last`
+    /// Month to report on: 2026-11, `this` or `last`
     #[arg(long, conflicts_with_all = ["since", "until"])]
     month: Option<String>,
-    /// Start: `monday`, `2026-12-01`, or how long ago [default: 30d; for people and the promise this month]
+    /// Start time: `monday`, `2026-12-01`, or a duration ago [default: 30d, or this month for people and SLO reports]
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
-    /// End [default: now]
+    /// End time [default: now]
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
     #[command(flatten)]
@@ -163,24 +167,28 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     match args.command {
         Command::Services(of) => {
-            of.print(session, &client, Request::get("/reports/services"), &SERVICES).await
+            of.print(session, &client, endpoints::REPORT_SERVICES.call(), &SERVICES).await
         }
         Command::Promise(period) => promise::run(session, &client, period.or_this_month()).await,
-        Command::Noise(of) => of.print(session, &client, Request::get("/reports/noise"), &NOISE).await,
+        Command::Noise(of) => of.print(session, &client, endpoints::REPORT_NOISE.call(), &NOISE).await,
         Command::People(People { mut of, schedule, night, holidays }) => {
             let read =
                 |it: String| if it.parse::<Date>().is_ok() { Ok(it) } else { file_or_stdin(Path::new(&it)) };
             let holidays = holidays.into_iter().map(read).collect::<Result<_, _>>()?;
             let times = WorkingTimes { night: Some(time_args::hours(&night)?), holidays };
-            let request = Request::command(Method::POST, "/reports/people", json!(times));
+            let mut request = endpoints::REPORT_PEOPLE.send(times);
             of.period = of.period.or_this_month();
-            let request = with_ids(&client, request, Kind::Schedule, &schedule).await?;
+            let shifts = of.period.add_to(session, endpoints::LIST_SHIFTS.call())?;
+            for id in super::shifts::ids_during(&client, Kind::Schedule, &schedule, &shifts).await? {
+                request = request.with(param::SCHEDULE_IDS, id);
+            }
             of.print(session, &client, request, &PEOPLE).await
         }
         Command::Rate { incident, worth_it } => {
             let (incident, now) = (find_incident(&client, incident).await?, session.now());
-            let path = format!("/incidents/{}/rating", incident.head.id);
-            let rating = client.submit::<Rating>(Method::PUT, &path, json!(One(Rating { worth_it }))).await?;
+            let rating = client
+                .submit(endpoints::RATE_INCIDENT.send_to(&incident.head.id, One(Rating { worth_it })))
+                .await?;
             let not = if worth_it { "" } else { "not " };
             let said = format!("#{} was {not}worth a page", incident.incident_number);
             session.out.object("rating", &rating, |_| said, now)?;
@@ -197,9 +205,9 @@ impl Period {
         self
     }
 
-    fn add_to(&self, session: &Session, mut request: Request) -> anyhow::Result<Request> {
+    fn add_to<R>(&self, session: &Session, mut request: Call<R>) -> anyhow::Result<Call<R>> {
         let clock = self.zone.clock(session.now())?;
-        for (name, typed) in [("since", &self.since), ("until", &self.until)] {
+        for (name, typed) in [(param::SINCE, &self.since), (param::UNTIL, &self.until)] {
             if let Some(typed) = typed {
                 request = request.with(name, clock.parse(typed, Direction::Back)?.to_iso());
             }
@@ -208,10 +216,10 @@ impl Period {
             let zone = Zone::from(clock.zone.clone());
             let first = first_day(month, zone.civil(session.now()).date())?;
             request = request
-                .with("since", zone.instant(first.into()).to_iso())
-                .with("until", zone.instant(first.saturating_add(1.month()).into()).to_iso());
+                .with(param::SINCE, zone.instant(first.into()).to_iso())
+                .with(param::UNTIL, zone.instant(first.saturating_add(1.month()).into()).to_iso());
         }
-        Ok(request.with("time_zone", clock.zone_name()?))
+        Ok(request.with(param::TIME_ZONE, clock.zone_name()?))
     }
 }
 
@@ -220,41 +228,44 @@ impl OfServices {
         &self,
         session: &mut Session,
         client: &Client,
-        request: Request,
+        request: Call<One<Report<Row>>>,
         columns: &[Column<Row>],
     ) -> anyhow::Result<Exit> {
-        let request = with_ids(client, request, Kind::Service, &self.service).await?;
+        let request = with_services(client, request, &self.service).await?;
         print(session, client, request, &self.period, columns).await
     }
 }
 
-pub(crate) async fn with_ids(
+pub(crate) async fn with_services<R>(
     client: &Client,
-    request: Request,
-    kind: Kind,
+    request: Call<R>,
     names: &[String],
-) -> anyhow::Result<Request> {
-    let parameter = format!("{}_ids[]", kind.names().singular);
-    Ok(lookup::ids(client, kind, names)
-        .await?
-        .into_iter()
-        .fold(request, |request, id| request.with(&parameter, id)))
+) -> anyhow::Result<Call<R>> {
+    let ids = lookup::ids(client, Kind::Service, names).await?;
+    Ok(ids.into_iter().fold(request, |request, id| request.with(param::SERVICE_IDS, id)))
 }
 
 pub(crate) async fn print<Row: DeserializeOwned>(
     session: &mut Session,
     client: &Client,
-    request: Request,
+    request: Call<One<Report<Row>>>,
     period: &Period,
     columns: &[Column<Row>],
 ) -> anyhow::Result<Exit> {
     session.out.check_columns(columns)?;
     let One::<Report<Value>>(report) =
-        client.with_timeouts(TIMEOUTS).send(&period.add_to(session, request)?).await?.json()?;
+        client.with_timeouts(TIMEOUTS).call(&period.add_to(session, request)?).await?.json()?;
     let rows: Vec<Typed<Row>> = report.rows.into_iter().map(Typed::read).collect::<Result<_, _>>()?;
-    session.list("row", &rows, columns, "nothing found in that time")?;
-    report.notes.iter().for_each(|note| session.out.note(&escape(note)));
+    session.list("row", &rows, columns, "no data for this period")?;
+    print_notes(session, &report.notes);
     Ok(Exit::Ok)
+}
+
+fn print_notes(session: &mut Session, notes: &[String]) {
+    let moment = session.out.time_format(session.now());
+    for note in notes {
+        session.out.note(&escape(&pd_client::times::format_times(note, |at| moment.date(&at.to_iso()))));
+    }
 }
 
 fn first_day(month: &str, today: Date) -> Result<Date, CliError> {
@@ -262,7 +273,10 @@ fn first_day(month: &str, today: Date) -> Result<Date, CliError> {
         "this" => Ok(today.first_of_month()),
         "last" => Ok(today.first_of_month().saturating_sub(1.month())),
         _ => Date::strptime("%Y-%m-%d", format!("{month}-01")).map_err(|_| {
-            CliError::usage(format!("`{}` is no month", escape(month)), "write 2026-11, `this` or `last`")
+            CliError::usage(
+                format!("invalid month `{}`", escape(month)),
+                "use a month such as 2026-11, `this` or `last`",
+            )
         }),
     }
 }

@@ -1,6 +1,7 @@
 //! `pd schedule`: lists schedules, and shows one as a chart.
 
 pub(crate) mod create;
+mod export;
 mod layer;
 
 use std::time::Duration;
@@ -8,11 +9,11 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::Request;
 use pd_client::names::shorten;
 use pd_tui::model::oncall_data::Shift;
 use pd_tui::model::read::Reference;
-use pd_wire::rest::schedule::{AbsentLayer, Entry, Schedule, Subschedule};
+use pd_wire::rest::schedule::{AbsentLayer, Entry, Gap, Schedule, Subschedule};
+use pd_wire::{endpoints, param};
 
 use super::gantt::{Frame, Row, draw};
 use crate::edit;
@@ -44,23 +45,24 @@ Examples:
   The next two weeks:
   $ pd schedule show primary
 
-  A month from Christmas, in local time:
+  One month starting at Christmas, in local time:
   $ pd schedule show primary --since 2026-12-24 --days 31 --zone local
 
-  Every shift, for a program:
+  All shifts, as JSON:
   $ pd schedule show primary -o json";
 
 /// Show a schedule as a chart
 ///
-/// Its rows are the overrides, the layers and the final schedule. An override wins over layers, and a layer over those
-/// below it. `·` means that a layer has nobody on call, `!nobody!` in the final row that the whole schedule has nobody.
+/// The rows show the overrides, each layer and the final schedule. Overrides take precedence over layers, and higher
+/// layers over lower ones. `·` means no one is on call in that layer; `!nobody!` in the final row marks a gap in
+/// coverage.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = SHOW_EXAMPLES)]
 struct Show {
-    /// Name or id
+    /// Name or ID
     #[arg(value_name = "SCHEDULE")]
     schedule: String,
-    /// Start: `monday`, `2026-12-24`, or how long ago (7d) [default: the beginning of today]
+    /// Start time: `monday`, `2026-12-24`, or a duration ago such as 7d [default: start of today]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
     /// Number of days
@@ -69,14 +71,14 @@ struct Show {
     /// Time zone: `schedule`, `local`, or a name such as Europe/Berlin
     #[arg(long, value_name = "ZONE", default_value = "schedule")]
     zone: String,
-    /// Chart width in columns, also in pipes [default: the terminal's width]
+    /// Chart width in columns; also draws the chart when output is piped [default: terminal width]
     #[arg(long, value_name = "COLUMNS", value_parser = clap::value_parser!(u16).range(40..=1000))]
     width: Option<u16>,
 }
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
-  On a terminal, pd prompts for the name:
+  In a terminal, pd asks you to confirm by typing the name:
   $ pd schedule delete old
 
   $ pd schedule delete old --confirm old";
@@ -87,13 +89,14 @@ enum Command {
     #[command(after_long_help = LIST_EXAMPLES)]
     List(NamePart),
     Show(Show),
+    Export(export::Export),
     Create(create::Create),
-    /// Add, change and remove layers
+    /// Add, update or remove layers
     #[command(subcommand)]
     Layer(create::LayerCommand),
     #[command(flatten)]
     Change(Box<edit::Command<edit::on_call::Schedule>>),
-    /// Delete a schedule that no escalation policy uses
+    /// Delete a schedule that is not used by any escalation policy
     #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Schedule)))]
     Delete(Deletion),
 }
@@ -113,6 +116,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Change(command) => command.run(session).await,
         Command::List(args) => SCHEDULES.list(session, args).await,
         Command::Show(args) => show(session, args).await,
+        Command::Export(args) => export::run(session, args).await,
         Command::Create(args) => create::create(session, args).await,
         Command::Layer(args) => create::layer(session, args).await,
         Command::Delete(args) => SCHEDULES.delete(session, &args).await,
@@ -127,11 +131,15 @@ async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
     let from = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
     let zone = clock.zone;
     let until = from.plus(Duration::from_secs(u64::from(args.days) * 86_400));
-    let request = Request::get(format!("/schedules/{}", &known.head.id))
-        .with("since", from.to_iso())
-        .with("until", until.to_iso())
-        .with("time_zone", "UTC");
-    let schedule = client.one::<Schedule>(&request).await?;
+    let request = endpoints::GET_SCHEDULE
+        .call_at(&known.head.id)
+        .with(param::SINCE, from.to_iso())
+        .with(param::UNTIL, until.to_iso())
+        .with(param::TIME_ZONE, "UTC");
+    let response = client.one::<Schedule>(&request).await?;
+    let mut schedule = Schedule::clone(&response);
+    let began = if args.since.is_none() { skip_time_before_start(&mut schedule, now, until) } else { None };
+    let from = began.unwrap_or(from);
     let width = args.width.map_or_else(|| session.out.width(), usize::from);
     let chart = |moment: &TimeFormat| {
         let frame = Frame { from, until, now, zone, width };
@@ -141,7 +149,31 @@ async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
             shift_lines(&schedule, moment)
         }
     };
-    SCHEDULES.print(session, &schedule, chart)
+    SCHEDULES.print(session, &response, chart)
+}
+
+/// The hours of today before a schedule began are not a gap in its coverage. Removes them, and returns when it began.
+fn skip_time_before_start(schedule: &mut Schedule, now: Timestamp, until: Timestamp) -> Option<Timestamp> {
+    let layers = schedule.schedule_layers.iter().flatten().map(|layer| &layer.start);
+    let overrides = entries(schedule.overrides_subschedule.as_ref()).iter().map(|entry| &entry.start);
+    let began = layers
+        .chain(overrides)
+        .filter_map(|start| Timestamp::parse(start))
+        .min()
+        .filter(|began| *began <= now)?;
+    let last = schedule.final_schedule.as_mut()?;
+    let first_gap = last
+        .gaps
+        .first_mut()
+        .filter(|gap| Timestamp::parse(&gap.start).is_some_and(|start| start < began))?;
+    first_gap.start = began.to_iso();
+    let length = |gap: &Gap| Some(Timestamp::parse(&gap.end)?.since(Timestamp::parse(&gap.start)?));
+    last.gaps.retain(|gap| length(gap).is_none_or(|length| !length.is_zero()));
+    let uncovered: Duration = last.gaps.iter().filter_map(length).sum();
+    // Rounded down, so that a short gap never shows as 100%.
+    let permille = ((1.0 - uncovered.div_duration_f64(until.since(began))) * 1000.0).floor();
+    last.rendered_coverage_percentage = Some(permille / 10.0);
+    Some(began)
 }
 
 /// The rows from the highest to the lowest, then the final schedule.
@@ -175,7 +207,7 @@ fn describe(schedule: &Schedule, frame: &Frame) -> String {
     let last = schedule.final_schedule.as_ref();
     let covered = last.and_then(|it| it.rendered_coverage_percentage).unwrap_or_default();
     let mut out =
-        format!("{bold}{}{bold:#}, {covered} % covered, times in {zone}\n\n", escape(&schedule.name));
+        format!("{bold}{}{bold:#}, {covered}% covered, times in {zone}\n\n", escape(&schedule.name));
     out += &draw(&rows(schedule), frame);
     out += "\n";
     if let Some(now) = describe_current(schedule, frame) {
@@ -183,11 +215,12 @@ fn describe(schedule: &Schedule, frame: &Frame) -> String {
     }
     let at = |iso: &str| format_time(iso, &frame.zone);
     let gaps = last.iter().flat_map(|it| &it.gaps);
-    let gaps =
-        gaps.map(|gap| format!("{} from {} to {}", Tone::Bad.paint("nobody"), at(&gap.start), at(&gap.end)));
+    let gaps = gaps.map(|gap| {
+        format!("{} from {} to {}", Tone::Bad.paint("nobody on call"), at(&gap.start), at(&gap.end))
+    });
     let absent = last.iter().flat_map(|it| &it.absent_layers).map(|layer| describe_absence(layer, at));
     let gaps = shorten(gaps, GAPS_MAX, "more gaps");
-    for line in gaps.into_iter().chain(shorten(absent, GAPS_MAX, "more such times")) {
+    for line in gaps.into_iter().chain(shorten(absent, GAPS_MAX, "more periods")) {
         out += &format!("{line}\n");
     }
     out
@@ -200,11 +233,11 @@ pub(crate) fn describe_absence(layer: &AbsentLayer, told: impl Fn(&str) -> Strin
     let (start, end) = (told(&layer.start), told(&layer.end));
     let who = escape(layer.stands_in.name());
     let then = if layer.although_absent {
-        format!("{who} stays on call all the same, as nobody else is left")
+        format!("{who} stays on call because no one else is available")
     } else {
-        format!("{who} stands in")
+        format!("{who} covers")
     };
-    let everybody = Tone::Warning.paint("everybody is absent");
+    let everybody = Tone::Warning.paint("everyone is on time off");
     format!("{everybody} in {}{of} from {start} to {end}: {then}", escape(&layer.layer))
 }
 
@@ -224,7 +257,7 @@ fn describe_current(schedule: &Schedule, frame: &Frame) -> Option<String> {
     };
     let then = shifts.get(index + 1).filter(|next| next.start == now.end);
     let then = then.map(|next| format!(", then {}", next.user.name)).unwrap_or_default();
-    Some(format!("now {}{until}{then}\n", now.user.name))
+    Some(format!("on call now: {}{until}{then}\n", now.user.name))
 }
 
 /// Each shift on a line: the row, start, end, who.

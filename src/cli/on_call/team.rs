@@ -1,14 +1,16 @@
 //! `pd team`: teams and their members.
 
 use pd_base::kind::Kind;
-use pd_client::{Request, Typed};
+use pd_client::Typed;
 use pd_wire::configuration::{self as file, Configuration};
+use pd_wire::endpoints;
 use pd_wire::rest::team::{Member, Team};
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::Exit;
+use crate::incidents::view::labelled;
 use crate::lookup;
 use crate::object::{Deletion, Name, NamePart, Object, head, takes, with_field};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
@@ -38,7 +40,7 @@ enum Command {
     Create {
         /// Name
         name: String,
-        /// Its members
+        /// Team members
         #[arg(value_name = "USER", value_delimiter = ',')]
         members: Vec<String>,
         #[command(flatten)]
@@ -52,7 +54,7 @@ enum Command {
     Show(Name),
     #[command(flatten)]
     Change(Box<edit::Command<edit::on_call::Team>>),
-    /// Delete a team; its schedules and policies stay
+    /// Delete a team, keeping its schedules and policies
     #[command(
         after_long_help = "Examples:\n  $ pd team delete platform --confirm platform",
         mut_arg("name", takes(Kind::Team))
@@ -88,7 +90,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Show(args) => {
             let client = session.client().await?;
             let team = lookup::find_as::<Team>(&client, Kind::Team, &args.name).await?;
-            let members = Request::get(format!("/teams/{}/members", &team.head.id));
+            let members = endpoints::LIST_TEAM_MEMBERS.call_at(&team.head.id);
             let members = client.all::<Member>(&members).await?;
             TEAMS.print(session, &with_field(&team, "members", &members), |_| describe(&team, &members))
         }
@@ -96,7 +98,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 fn describe(team: &Team, members: &[Typed<Member>]) -> String {
-    let mut told = head(&team.head.id, &team.name, None, team.description.as_deref().map(escape));
+    let about =
+        [escape(team.description.as_deref().unwrap_or_default()), labelled("parent team", &team.parent)];
+    let mut told = head(&team.head.id, &team.name, None, about);
     for member in members {
         told += &format!("  {}, {}\n", escape(member.user.name()), escape(&member.role));
     }

@@ -1,10 +1,11 @@
 //! `pd channel`: team channels, in which levels of escalation policies post.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::Request;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::team_channel::TeamChannel;
-use serde_json::json;
+use pd_wire::rest::team_channel::TeamChannelUpdate;
 
 use super::user::contact::{POLL_INTERVAL, RESULT_TIMEOUT, has_news};
 use super::user::describe_health;
@@ -19,12 +20,12 @@ use crate::session::Session;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
-  $ pd channel create ops slack C012AB3CD
+  $ pd channel create ops slack C012AB3CD --handoffs primary
   $ pd channel create ops-list email ops@example.com";
 
 /// Manage team channels
 ///
-/// A level of an escalation policy can post in chat rooms and mailing lists. A post pages nobody.
+/// Escalation levels and handoff announcements post to chat rooms and mailing lists. These posts do not page anyone.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -35,14 +36,17 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
-    /// Name by which policies refer to it
+    /// Name used to refer to the channel in escalation policies
     name: String,
-    /// slack, teams, telegram, email, ntfy, pushover or gateway
+    /// Channel type: slack, teams, telegram, email, ntfy, pushover or gateway
     #[arg(value_name = "TYPE")]
     kind: String,
-    /// Address there: an id, a URL or an e-mail address
+    /// Destination: a channel ID, URL or email address
     #[arg(allow_hyphen_values = true)]
     address: String,
+    /// Announce each handoff of these schedules (comma-separated)
+    #[arg(long, value_name = "SCHEDULE", value_delimiter = ',')]
+    handoffs: Vec<String>,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -59,7 +63,7 @@ enum Command {
         mut_arg("name", takes(Kind::TeamChannel))
     )]
     Show(Name),
-    /// Post a test message, and say what came of it
+    /// Post a test message and show the result
     #[command(
         after_long_help = "Examples:\n  $ pd channel test ops",
         mut_arg("name", takes(Kind::TeamChannel))
@@ -67,7 +71,7 @@ enum Command {
     Test(Name),
     #[command(flatten)]
     Change(Box<edit::Command<edit::on_call::TeamChannel>>),
-    /// Delete a team channel that no policy uses
+    /// Delete a team channel that is not used by any policy
     #[command(
         after_long_help = "Examples:\n  $ pd channel delete ops",
         mut_arg("name", takes(Kind::TeamChannel))
@@ -91,6 +95,7 @@ fn describe(channel: &TeamChannel, moment: &TimeFormat) -> String {
     let about = [
         escape(&format!("{} {}", channel.channel, channel.address)),
         labelled("policies", &channel.escalation_policies),
+        labelled("handoffs", &channel.handoffs),
         describe_health(&channel.health, moment),
     ];
     head(&channel.head.id, &channel.name, None, about)
@@ -113,28 +118,42 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let new = json!({"name": args.name, "channel": args.kind, "address": args.address});
+    let mut handoffs = Vec::new();
+    for schedule in &args.handoffs {
+        handoffs
+            .push(ReferenceInput::new(Kind::Schedule, &lookup::id(&client, Kind::Schedule, schedule).await?));
+    }
+    let new = TeamChannelUpdate {
+        name: Some(args.name.clone()),
+        channel: Some(args.kind),
+        address: Some(args.address),
+        secret: None,
+        handoffs: Some(handoffs).filter(|handoffs| !handoffs.is_empty()),
+    };
     let name = escape(&args.name);
     if let Some(exit) =
         args.dry.report(session, SINGULAR, &new, &format!("create the team channel {name}"))?
     {
         return Ok(exit);
     }
-    let made = client.submit::<TeamChannel>(Method::POST, "/team_channels", json!({SINGULAR: new})).await?;
+    let made = client.submit(endpoints::CREATE_TEAM_CHANNEL.send(One(new))).await?;
     CHANNELS.print(session, &made, |_| {
-        format!("created {name}; a level of a policy posts there with `channels = [\"{name}\"]`")
+        if made.handoffs.is_empty() {
+            format!("created {name}; to post to it, add `channels = [\"{name}\"]` to an escalation level")
+        } else {
+            format!("created {name}; it announces the handoffs of {}", escape(&names(&made.handoffs)))
+        }
     })
 }
 
 async fn test(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let path = format!("/team_channels/{}", lookup::id(&client, Kind::TeamChannel, &args.name).await?);
-    let before =
-        client.submit::<TeamChannel>(Method::POST, &format!("{path}/test_messages"), json!({})).await?;
+    let id = lookup::id(&client, Kind::TeamChannel, &args.name).await?;
+    let before = client.submit(endpoints::TEST_TEAM_CHANNEL.call_at(&id)).await?;
     let began = session.clock().monotonic();
     while session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
         session.clock().sleep(POLL_INTERVAL).await;
-        let after = client.one::<TeamChannel>(&Request::get(path.clone())).await?;
+        let after = client.one(&endpoints::GET_TEAM_CHANNEL.call_at(&id)).await?;
         if has_news(&before.health, &after.health) {
             let result = after.health.last_result.as_deref().unwrap_or_default();
             let reason = after.health.last_failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
@@ -142,5 +161,5 @@ async fn test(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
             return Ok(if result == "sent" { Exit::Ok } else { Exit::Failed });
         }
     }
-    anyhow::bail!("no result within a minute; `pd channel show` has it later")
+    anyhow::bail!("no result after one minute; check later with `pd channel show`")
 }

@@ -2,10 +2,12 @@
 
 pub(crate) mod contact;
 pub(crate) mod create;
-mod invite;
+pub(crate) mod invite;
 pub(crate) mod last_resort;
 mod offboard;
+mod phone;
 mod reach;
+mod revoke;
 mod set;
 
 use pd_base::kind::Kind;
@@ -39,13 +41,13 @@ Examples:
   $ pd user show ann@example.org -o json
   $ pd user show me";
 
-const NAME_HELP: &str = "Name, e-mail address or id, or the beginning of one; `me` is you";
+const NAME_HELP: &str = "User name, email or ID (or a prefix of one), or `me`";
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// List users
     #[command(after_long_help = LIST_EXAMPLES)]
-    #[command(mut_arg("part", |part| part.help("Only names and e-mail addresses that contain this text")))]
+    #[command(mut_arg("part", |part| part.help("Only list users whose name or email contains this text")))]
     List(NamePart),
     /// Show a user with their contact methods and notification rules
     #[command(after_long_help = SHOW_EXAMPLES)]
@@ -54,16 +56,18 @@ enum Command {
     Create(create::Create),
     Invite(invite::Invite),
     Login(invite::Login),
+    Revoke(revoke::Revoke),
+    Unlink(revoke::Unlink),
     Set(set::Args),
     Edit(edit::Edit<pd_wire::configuration::User>),
     Offboard(offboard::Args),
-    /// Delete a user who has no duties; `offboard` hands them over
+    /// Delete a user with no on-call duties; use `offboard` to reassign duties
     #[command(
         after_long_help = "Examples:\n  $ pd user delete bob --confirm Bob",
         mut_arg("name", takes(Kind::User))
     )]
     Delete(Deletion),
-    /// Add and remove contact methods
+    /// Add, change and remove contact methods
     #[command(subcommand)]
     Contact(reach::Contact),
     /// Add and remove notification rules
@@ -99,6 +103,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Invite(args) => invite::invite(session, args).await,
         Command::Login(args) => invite::login(session, args).await,
         Command::Offboard(args) => offboard::run(session, args).await,
+        Command::Revoke(args) => revoke::revoke(session, args).await,
+        Command::Unlink(args) => revoke::unlink(session, args).await,
         Command::Set(args) => set::run(session, args).await,
         Command::Edit(args) => args.run(session).await,
         Command::Delete(args) => USERS.delete(session, &args).await,
@@ -112,7 +118,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 fn describe(user: &User, moment: &TimeFormat) -> String {
-    let mut about = format!("{}, times in {}", user.role.as_str().replace('_', " "), user.time_zone);
+    let mut about = format!("{}, time zone {}", user.role.as_str().replace('_', " "), user.time_zone);
     for (label, value) in [("", user.job_title.clone().unwrap_or_default()), ("teams ", names(&user.teams))] {
         if !value.is_empty() {
             about += &format!(", {label}{value}");
@@ -128,6 +134,15 @@ fn describe(user: &User, moment: &TimeFormat) -> String {
         }
     }
     told += &format!("\n{}\n", title("Notification rules"));
+    for (occasion, method) in rules(user) {
+        let method = user.contact_methods.iter().find(|it| it.id == method.id).unwrap_or(method);
+        told += &format!("  {}: {}\n", escape(&occasion), describe_linked(method));
+    }
+    told
+}
+
+/// When each of a user's notification rules notifies, and by which contact method.
+fn rules(user: &User) -> Vec<(String, &Linked<ContactMethod>)> {
     let pages = user.notification_rules.iter().filter_map(Linked::object);
     let pages = pages.map(|rule| {
         (page_occasion(rule.urgency.as_str(), rule.start_delay_in_minutes), &rule.contact_method)
@@ -137,17 +152,13 @@ fn describe(user: &User, moment: &TimeFormat) -> String {
         changes.map(|rule| (format!("{} urgency, when {}", rule.urgency, rule.status), &rule.contact_method));
     let handoffs = user.oncall_handoff_notification_rules.iter();
     let handoffs = handoffs.map(|rule| (handoff_occasion(rule), &rule.contact_method));
-    for (occasion, method) in pages.chain(changes).chain(handoffs) {
-        let method = user.contact_methods.iter().find(|it| it.id == method.id).unwrap_or(method);
-        told += &format!("  {}: {}\n", escape(&occasion), describe_linked(method));
-    }
-    told
+    pages.chain(changes).chain(handoffs).collect()
 }
 
 /// `high urgency, after 5 min`
 fn page_occasion(urgency: &str, delay_minutes: u64) -> String {
     match delay_minutes {
-        0 => format!("{urgency} urgency, at once"),
+        0 => format!("{urgency} urgency, immediately"),
         minutes => format!("{urgency} urgency, after {minutes} min"),
     }
 }
@@ -165,6 +176,9 @@ fn handoff_occasion(rule: &HandoffRule) -> String {
     }
 }
 
+const NO_SIGN_IN_CODES: &str =
+    "receives pages but not sign-in codes; to enable codes, sign in again and verify it";
+
 /// `last sent 2 min ago; last failed 3 h ago: no balance`
 pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> String {
     let sent = health.last_sent_at.as_ref().map(|at| format!("last sent {}", moment.show(at)));
@@ -172,12 +186,19 @@ pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> St
     let unconfirmed = health.last_result.as_deref() == Some("unconfirmed");
     let failed = if unconfirmed { "last unconfirmed" } else { "last failed" };
     let failed = health.last_failed_at.as_ref().map(|at| format!("{failed} {}{why}", moment.show(at)));
-    let unverified =
-        health.unverified.then(|| "not confirmed by a code: `pd user test` sends one".to_owned());
-    let answered = health.test_answered_at.as_ref().map(|at| format!("test answered {}", moment.show(at)));
-    let opted_out =
-        health.opted_out_at.as_ref().map(|at| format!("blocked by a STOP {}: text START", moment.show(at)));
-    [opted_out, sent, answered, failed, unverified].into_iter().flatten().collect::<Vec<_>>().join("; ")
+    let unverified = health.unverified.then(|| "not verified (run `pd user test` to send a code)".to_owned());
+    let answered =
+        health.test_answered_at.as_ref().map(|at| format!("test page acknowledged {}", moment.show(at)));
+    let opted_out = health
+        .opted_out_at
+        .as_ref()
+        .map(|at| format!("opted out with STOP {} (text START to opt back in)", moment.show(at)));
+    let blocked = health.sign_in_blocked.then(|| NO_SIGN_IN_CODES.to_owned());
+    [opted_out, sent, answered, failed, unverified, blocked]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 fn describe_linked(method: &Linked<ContactMethod>) -> String {
@@ -196,7 +217,11 @@ fn describe_contact_method(method: &ContactMethod) -> String {
     // PagerDuty stores the country code apart from the number.
     let code = method.country_code.filter(|_| !address.starts_with('+'));
     let address = code.map_or_else(|| address.to_owned(), |code| format!("+{code} {address}"));
-    let label = if method.label.is_empty() { String::new() } else { format!(" ({})", escape(&method.label)) };
-    let off = if method.enabled == Some(false) { ", no provider is configured" } else { "" };
-    format!("{} {}{label}{off}", escape(&kind.replace('_', " ")), escape(&address))
+    let kind = kind.replace('_', " ");
+    let adds_nothing = |text: &str| text.is_empty() || text.eq_ignore_ascii_case(&kind);
+    let address = if adds_nothing(&address) { String::new() } else { format!(" {}", escape(&address)) };
+    let label =
+        if adds_nothing(&method.label) { String::new() } else { format!(" ({})", escape(&method.label)) };
+    let off = if method.enabled == Some(false) { " (no provider configured)" } else { "" };
+    format!("{}{address}{label}{off}", escape(&kind))
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::super::error::CliError;
 use super::escape::escape;
-use super::table::FilledColumn;
+use super::table::{FilledColumn, heading};
 use super::time::TimeFormat;
 
 /// A column to sort by, as it was typed: `-` before it reverses the order.
@@ -29,7 +29,7 @@ impl Sort {
             None => (text, false),
         };
         if column.is_empty() {
-            return Err("expected a column, or - and a column".to_owned());
+            return Err("expected a column name, optionally prefixed with -".to_owned());
         }
         Ok(Self { column: column.to_owned(), descending })
     }
@@ -128,7 +128,11 @@ pub(super) fn plain(value: &Value) -> String {
 
 fn find<'c, 'a>(columns: &'c [FilledColumn<'a>], name: &str) -> Result<&'c FilledColumn<'a>, CliError> {
     let plain = name.replace(['_', ' '], "-");
-    columns.iter().find(|column| column.name().eq_ignore_ascii_case(&plain)).ok_or_else(|| {
+    let is_meant = |column: &&FilledColumn<'_>| {
+        column.name().eq_ignore_ascii_case(&plain)
+            || heading(column.title).replace(' ', "-").eq_ignore_ascii_case(&plain)
+    };
+    columns.iter().find(is_meant).ok_or_else(|| {
         let known: Vec<String> = columns.iter().map(FilledColumn::name).collect();
         unknown("column", name, &known.iter().map(String::as_str).collect::<Vec<_>>())
     })
@@ -136,13 +140,13 @@ fn find<'c, 'a>(columns: &'c [FilledColumn<'a>], name: &str) -> Result<&'c Fille
 
 fn unknown(what: &str, name: &str, known: &[&str]) -> CliError {
     let list = known.join(", ");
-    let message = format!("no {what} is called `{}`", escape(name));
+    let message = format!("unknown {what} `{}`", escape(name));
     if known.is_empty() {
-        return CliError::usage(message, format!("there are no {what}s here"));
+        return CliError::usage(message, format!("this output has no {what}s"));
     }
     let hint = match nearest(name, known.iter().copied()) {
-        Some(near) => format!("did you mean `{near}`? there are {list}"),
-        None => format!("there are {list}"),
+        Some(near) => format!("did you mean `{near}`? available {what}s: {list}"),
+        None => format!("available {what}s: {list}"),
     };
     CliError::usage(message, escape(&hint))
 }
@@ -264,9 +268,9 @@ mod tests {
         assert_eq!(names(&["OTHER", "the one", "The_One"]).unwrap(), ["other", "the-one", "the-one"]);
         assert_eq!(
             names(&["othr"]).unwrap_err(),
-            "no column is called `othr`: did you mean `other`? there are the-one, other"
+            "unknown column `othr`: did you mean `other`? available columns: the-one, other"
         );
-        assert_eq!(names(&["help"]).unwrap_err(), "no column is called `help`: there are the-one, other");
+        assert_eq!(names(&["help"]).unwrap_err(), "unknown column `help`: available columns: the-one, other");
     }
 
     #[test]
@@ -292,7 +296,7 @@ mod tests {
         assert_eq!(fields(&["service.summary", "count", "none"]).unwrap(), ["db", "3", ""]);
         assert_eq!(
             fields(&["service.nam"]).unwrap_err(),
-            "no field is called `service.nam`: there are count, id, none, service"
+            "unknown field `service.nam`: available fields: count, id, none, service"
         );
     }
 

@@ -41,6 +41,11 @@ impl Audience {
     }
 }
 
+/// Rows of cells, for a file that will be opened in a spreadsheet.
+pub(crate) fn spreadsheet_csv<R: IntoIterator<Item = String>>(rows: Vec<R>) -> io::Result<String> {
+    Audience::Spreadsheet.lines(rows)
+}
+
 /// Whether a spreadsheet would evaluate `text`. Numbers are harmless.
 fn is_formula(text: &str) -> bool {
     // Some keyboards type these signs in full width, and some spreadsheets accept them.

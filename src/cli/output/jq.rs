@@ -45,9 +45,7 @@ impl Filter {
     /// What is wrong, and where.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         if text.chars().count() > CHARS_MAX {
-            return Err(format!(
-                "a filter has at most {CHARS_MAX} characters: use jq itself for longer ones"
-            ));
+            return Err(format!("the filter exceeds {CHARS_MAX} characters; pipe the output to jq instead"));
         }
         let wrong = with_deep_stack(|| compiled(text).err()).map_err(|error| error.to_string())?;
         wrong.map_or_else(|| Ok(Self(text.to_owned())), Err)
@@ -74,13 +72,13 @@ impl Filter {
             .name("jq".to_owned())
             .stack_size(STACK)
             .spawn(work)
-            .map_err(|error| format!("cannot start: {error}"))?;
+            .map_err(|error| format!("cannot start the filter: {error}"))?;
         match answer.recv_timeout(patience) {
             Ok(done) => done,
             Err(mpsc::RecvTimeoutError::Timeout) => {
-                Err(format!("it did not end within {} s", patience.as_secs_f32()))
+                Err(format!("timed out after {} s", patience.as_secs_f32()))
             }
-            Err(mpsc::RecvTimeoutError::Disconnected) => Err("it ended without an answer".to_owned()),
+            Err(mpsc::RecvTimeoutError::Disconnected) => Err("evaluation failed unexpectedly".to_owned()),
         }
     }
 }
@@ -94,7 +92,7 @@ fn filtered(text: &str, input: &str, terminal: bool) -> Result<String, String> {
         out += &result_text(&result.map_err(|error| short(&error.to_string()))?, terminal)?;
         out.push('\n');
         if out.len() > OUTPUT_MAX {
-            return Err(format!("it prints more than {} MiB", OUTPUT_MAX >> 20));
+            return Err(format!("output exceeds {} MiB", OUTPUT_MAX >> 20));
         }
     }
     Ok(out)
@@ -143,7 +141,7 @@ fn compiled(text: &str) -> Result<jaq_core::Filter<Data>, String> {
 }
 
 fn first(mut messages: impl Iterator<Item = String>) -> String {
-    messages.next().unwrap_or_else(|| "it is not a filter".to_owned())
+    messages.next().unwrap_or_else(|| "invalid filter".to_owned())
 }
 
 fn of_load(code: &str, error: load::Error<&str>) -> String {
@@ -169,7 +167,7 @@ fn undefined(code: &str, found: &str, what: &compile::Undefined) -> String {
         compile::Undefined::Filter(arity) if *arity > 0 => format!("/{arity}"),
         _ => String::new(),
     };
-    format!("{}: there is no {} `{found}{arity}`", position(code, found), what.as_str())
+    format!("{}: undefined {} `{found}{arity}`", position(code, found), what.as_str())
 }
 
 /// `column 5`, or `line 2, column 5`.
@@ -266,8 +264,8 @@ mod tests {
         for (filter, expected) in [
             (".[", "column 3: expected closing bracket"),
             (".a |", "column 5: expected term"),
-            (".a | nope(1)", "column 6: there is no filter `nope/1`"),
-            (".a\n| $x", "line 2, column 3: there is no variable `$x`"),
+            (".a | nope(1)", "column 6: undefined filter `nope/1`"),
+            (".a\n| $x", "line 2, column 3: undefined variable `$x`"),
             ("", "column 1: expected term"),
         ] {
             assert_eq!(Filter::parse(filter).unwrap_err(), expected, "{filter:?}");
@@ -288,6 +286,6 @@ mod tests {
     fn it_ends() {
         let endless = Filter::parse("last(repeat(1))").unwrap();
         let error = endless.run_for(&json!(null), false, Duration::from_millis(50)).unwrap_err();
-        assert_eq!(error, "it did not end within 0.05 s");
+        assert_eq!(error, "timed out after 0.05 s");
     }
 }

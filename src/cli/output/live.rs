@@ -19,7 +19,7 @@ impl Output {
         now: Timestamp,
     ) -> anyhow::Result<()> {
         if self.options.sort.is_some() {
-            let hint = "leave out --sort, or print the list once";
+            let hint = "remove --sort, or run without live updates";
             return Err(CliError::usage("live output cannot be sorted", hint).into());
         }
         let columns = &table::fill(columns, std::slice::from_ref(item));

@@ -23,6 +23,7 @@ use rustix::fs::{FileType, Mode, fchmod, fstat};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub(super) use self::csv::spreadsheet_csv;
 pub(super) use columns::Sort;
 use escape::yaml;
 pub(super) use escape::{escape, escape_json, escape_lines};
@@ -39,30 +40,30 @@ use super::error::CliError;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 pub(super) enum Format {
-    /// Columns, or text for people.
+    /// A table or plain text.
     Table,
-    /// More columns.
+    /// A table with additional columns.
     Wide,
-    /// Objects as in PagerDuty's API.
+    /// JSON objects, as in the PagerDuty API.
     Json,
-    /// The same, each on one line.
+    /// JSON, one object per line.
     Jsonl,
-    /// The same as YAML.
+    /// The same objects as YAML.
     Yaml,
-    /// All columns, separated by commas.
+    /// All columns, comma-separated.
     Csv,
-    /// The kind and the id: `incident/Q1A2B3C4D5E6F7`.
+    /// Type and ID: `incident/Q1A2B3C4D5E6F7`.
     Name,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, clap::ValueEnum)]
 pub(super) enum ColorMode {
-    /// On a terminal, unless the environment disables it.
+    /// Use color on a terminal, unless the environment disables it.
     #[default]
     Auto,
-    /// Also in files and pipes.
+    /// Always use color, even in files and pipes.
     Always,
-    /// Not at all.
+    /// Never use color.
     Never,
 }
 
@@ -132,6 +133,11 @@ impl Output {
         self.options.format.filter(|_| self.options.transformation.is_none()).unwrap_or(usual)
     }
 
+    /// For a command whose output is meant for a spreadsheet.
+    pub(super) fn default_to_csv(&mut self) {
+        self.options.format.get_or_insert(Format::Csv);
+    }
+
     /// Whether output is text for people, not a format for programs.
     pub(super) fn is_text(&self) -> bool {
         !self.options.quiet && matches!(self.format(), Format::Table | Format::Wide)
@@ -141,6 +147,11 @@ impl Output {
     pub(super) fn has_whole_objects(&self) -> bool {
         let whole = matches!(self.format(), Format::Json | Format::Jsonl | Format::Yaml);
         !self.options.quiet && (whole || self.options.transformation.is_some())
+    }
+
+    /// Whether a list is shown as a table, and not passed to `--jq` or a template.
+    pub(super) fn is_table(&self) -> bool {
+        self.is_text() && self.options.transformation.is_none()
     }
 
     /// Whether output is sentences for people: text, without columns of the user's choice.
@@ -257,7 +268,7 @@ impl Output {
         let color = self.data.current_choice() != ColorChoice::Never;
         let reader = template::Audience { terminal: self.terminal, color };
         sandbox::transform(shape, value, reader, now).map_err(|why| {
-            let hint = "`-o json` prints its input; `pd help formatting` has examples";
+            let hint = "use `-o json` to see the input, or `pd help formatting` for examples";
             CliError::usage(format!("{option}: {}", escape(&why)), hint).into()
         })
     }
@@ -335,7 +346,7 @@ impl Output {
         }
         if !self.options.prompts {
             let message = format!("prompts are disabled: {question}");
-            return Err(CliError::usage(message, "add --yes, or leave --no-input out").into());
+            return Err(CliError::usage(message, "add --yes, or remove --no-input").into());
         }
         let _ = write!(self.messages, "{question} [y/N] ");
         let _ = self.messages.flush();

@@ -93,7 +93,7 @@ fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String
     let _ = helper.kill();
     helper.wait()?;
     let Ok(said) = said else {
-        return Ok(Err(format!("it did not end within {} s", TIMEOUT.as_secs())));
+        return Ok(Err(format!("timed out after {} s", TIMEOUT.as_secs())));
     };
     let text = |text: &[u8]| String::from_utf8_lossy(text).into_owned();
     match said.split_first() {
@@ -101,7 +101,7 @@ fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String
         Some((&FAILED, why)) => Ok(Err(text(why))),
         None => {
             let most = MEMORY_MAX >> 20;
-            Ok(Err(format!("it takes more than {most} MiB of memory, or recurses too deeply")))
+            Ok(Err(format!("exceeded the {most} MiB memory limit or the recursion limit")))
         }
         Some(_) => Err(io::ErrorKind::InvalidData.into()),
     }
@@ -148,6 +148,6 @@ pub(super) fn with_deep_stack<T: Send>(work: impl FnOnce() -> T + Send) -> io::R
     thread::scope(|scope| {
         let thread = thread::Builder::new().name("shape".to_owned()).stack_size(STACK);
         let done = thread.spawn_scoped(scope, work)?.join();
-        done.map_err(|_| io::Error::other("it ended without an answer"))
+        done.map_err(|_| io::Error::other("evaluation failed unexpectedly"))
     })
 }

@@ -98,6 +98,8 @@ pub(crate) enum Fit {
     Shrinks,
     /// Names are known by their beginnings, so they are cut before a text is.
     ShrinksFirst,
+    /// The text continues on further lines. Only for tables without colors.
+    Wraps,
 }
 
 /// A column that is always shown.
@@ -157,6 +159,16 @@ pub(super) fn fill<'a, T>(columns: &'a [Column<T>], items: &'a [impl Item<T>]) -
     columns.iter().map(fill_one).collect()
 }
 
+/// A column's heading on a terminal. Titles cannot be reworded, because scripts use them in CSV and `--columns`.
+pub(super) fn heading(title: &str) -> &str {
+    match title {
+        "AGAIN" => "RE-FIRED",
+        "NO STEP" => "NO ACTION",
+        "PRIORITY" => "PRI",
+        other => other,
+    }
+}
+
 /// Lines as wide as the terminal, or as `width`; longer cells are cut with `…`.
 pub(super) fn fitted(
     rows: &[usize],
@@ -174,14 +186,16 @@ pub(super) fn fitted(
         table.set_width(width);
     }
     if header {
-        table.set_header(columns.iter().map(|column| column.title));
+        table.set_header(columns.iter().map(|column| heading(column.title)));
     }
     let mut tones = Vec::new();
     for &row in rows {
         let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, moment)).collect();
         tones.push(cells.iter().map(|cell| cell.tone).collect::<Vec<_>>());
         let mut row = Row::from(cells.iter().map(Cell::shown));
-        row.max_height(1);
+        if columns.iter().all(|column| column.fit != Fit::Wraps) {
+            row.max_height(1);
+        }
         table.add_row(row);
     }
     let widths = with_names_cut(&table, columns);
@@ -189,7 +203,7 @@ pub(super) fn fitted(
         shape.set_padding(if n == 0 { (0, 1) } else { (1, 1) });
         shape.set_constraint(match column.fit {
             Fit::Whole => ColumnConstraint::ContentWidth,
-            Fit::Shrinks => ColumnConstraint::LowerBoundary(Width::Fixed(12)),
+            Fit::Shrinks | Fit::Wraps => ColumnConstraint::LowerBoundary(Width::Fixed(12)),
             Fit::ShrinksFirst => {
                 ColumnConstraint::Absolute(Width::Fixed(widths[n].saturating_add(shape.padding_width())))
             }
@@ -197,7 +211,7 @@ pub(super) fn fitted(
     }
     table
         .lines()
-        .zip(line_tones(tones, header))
+        .zip(line_tones(tones, header).chain(std::iter::repeat(Tone::Plain)))
         .map(|(line, tone)| tone.paint(line.trim_end()) + "\n")
         .collect()
 }
@@ -286,7 +300,7 @@ mod tests {
         for (service, assigned, width, shown) in [
             (service, "ann", 120, &[title, "payments-gatew", "ann"][..]),
             ("shop", people, 120, &[title, "shop", "Maximiliane"]),
-            (service, people, 80, &["Disk /var/lib/db", "payments-", "Maximil"]),
+            (service, people, 80, &["Disk /var/lib/d", "payments-", "Maximil"]),
             (service, people, 250, &[title, service, people]),
         ] {
             let mut incident = Incident { title: title.to_owned(), ..Incident::default() };

@@ -67,7 +67,7 @@ struct Bounded(Vec<u8>);
 impl io::Write for Bounded {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.0.len() + bytes.len() > OUTPUT_MAX {
-            return Err(io::Error::other(format!("it prints more than {} MiB", OUTPUT_MAX >> 20)));
+            return Err(io::Error::other(format!("output exceeds {} MiB", OUTPUT_MAX >> 20)));
         }
         self.0.extend_from_slice(bytes);
         Ok(bytes.len())
@@ -123,7 +123,7 @@ fn timefmt(text: Value, pattern: String) -> Result<String, Error> {
     if text.is_empty() {
         return Ok(String::new());
     }
-    let at = Timestamp::parse(text).ok_or_else(|| invalid(format!("`{text}` is no time")))?;
+    let at = Timestamp::parse(text).ok_or_else(|| invalid(format!("invalid timestamp `{text}`")))?;
     let at = jiff::Timestamp::from_millisecond(at.as_millis()).map_err(|error| invalid(error.to_string()))?;
     jiff::fmt::strtime::format(&pattern, &at.to_zoned(jiff::tz::TimeZone::UTC))
         .map_err(|error| invalid(error.to_string()))
@@ -148,7 +148,7 @@ fn color(value: &Value, styles: &str, reader: Audience) -> Result<Value, Error> 
             "underline" => style.underline(),
             other => {
                 let known = "black, red, green, yellow, blue, magenta, cyan, white, bold, dim, underline";
-                return Err(invalid(format!("no colour is called `{other}`; there are {known}")));
+                return Err(invalid(format!("unknown color `{other}`; expected one of {known}")));
             }
         };
     }
@@ -170,7 +170,7 @@ fn truncate(value: Value, length: usize) -> String {
 
 fn told(error: &Error) -> String {
     let what = match error.kind() {
-        ErrorKind::OutOfFuel => "it takes too many steps".to_owned(),
+        ErrorKind::OutOfFuel => "the template exceeded the evaluation step limit".to_owned(),
         _ => match (error.detail(), std::error::Error::source(error)) {
             (_, Some(source)) => source.to_string(),
             (Some(detail), None) => detail.to_owned(),
@@ -233,8 +233,8 @@ mod tests {
         for (template, expected) in [
             ("{{ a", "line 1: unexpected end of input, expected end of variable block"),
             ("\n{{ a | nope }}", "line 2: filter nope is unknown"),
-            ("{{ 'x' | color('pink') }}", "line 1: no colour is called `pink`"),
-            ("{{ 'x' | timefmt('%Y') }}", "line 1: `x` is no time"),
+            ("{{ 'x' | color('pink') }}", "line 1: unknown color `pink`"),
+            ("{{ 'x' | timefmt('%Y') }}", "line 1: invalid timestamp `x`"),
         ] {
             let error = fill(template, &json!({})).unwrap_err();
             assert!(error.starts_with(expected), "{template}: {error}");
@@ -244,6 +244,6 @@ mod tests {
     #[test]
     fn it_ends() {
         let endless = "{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}{% endfor %}{% endfor %}";
-        assert!(fill(endless, &json!({})).unwrap_err().contains("too many steps"));
+        assert!(fill(endless, &json!({})).unwrap_err().contains("evaluation step limit"));
     }
 }

@@ -27,7 +27,41 @@ impl TimeFormat {
 
     /// For a sentence: `3m ago`, or `at 2026-01-05T07:00:00Z`.
     pub(crate) fn phrase(&self, iso: &str) -> String {
-        if self.relative { self.show(iso) } else { format!("at {}", self.show(iso)) }
+        match self.show(iso) {
+            shown if !self.relative => format!("at {shown}"),
+            shown if shown == "now" => "just now".to_owned(),
+            shown => shown,
+        }
+    }
+
+    /// For a sentence about something that ends: `for another 3m`, or `until 2026-01-05T07:00:00Z`.
+    pub(crate) fn until(&self, iso: &str) -> String {
+        match Timestamp::parse(iso) {
+            Some(at) if self.relative && at > self.now => {
+                format!("for another {}", span(at.since(self.now).as_secs()))
+            }
+            _ => format!("until {}", self.show(iso)),
+        }
+    }
+
+    /// For the start or end of a period, where `in 3d` is too vague: the local date and time on a terminal.
+    pub(crate) fn date(&self, iso: &str) -> String {
+        self.on_terminal(iso, Zone::format_dated)
+    }
+
+    /// For a timeline: the time of day on a terminal, with the date unless it is today.
+    pub(crate) fn clock(&self, iso: &str) -> String {
+        self.on_terminal(iso, Zone::format_near_exact)
+    }
+
+    /// The same for a narrow column.
+    pub(crate) fn short_clock(&self, iso: &str) -> String {
+        self.on_terminal(iso, Zone::format_narrow)
+    }
+
+    fn on_terminal(&self, iso: &str, format: fn(&Zone, Timestamp, Timestamp) -> String) -> String {
+        let Some(at) = Timestamp::parse(iso).filter(|_| self.relative) else { return self.show(iso) };
+        format(&Zone::from(TimeZone::system()), at, self.now)
     }
 
     fn ago(&self, at: Timestamp) -> String {
@@ -69,6 +103,12 @@ mod tests {
             assert_eq!(TimeFormat { now, relative: true, local: true }.show(&iso), expected);
             assert_eq!(TimeFormat { now, relative: false, local: false }.show(&iso), iso);
         };
+        let terminal = TimeFormat { now, relative: true, local: true };
+        assert_eq!(terminal.phrase(&now.to_iso()), "just now");
+        assert_eq!(
+            terminal.until(&Timestamp::from_millis(now.as_millis() + 18_000).to_iso()),
+            "for another 18s"
+        );
         check(0, "now");
         check(30, "30s ago");
         check(180, "3m ago");

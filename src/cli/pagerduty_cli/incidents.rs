@@ -34,13 +34,13 @@ pub(super) const RULES: &[Rule] = &[
             many(
                 'e',
                 "assignees",
-                Refuse("`pd list --me` lists yours; --filter assigned=NAME those of others"),
+                Refuse("use `pd list --me` for your incidents, or --filter assigned=NAME for someone else's"),
             ),
-            many('E', "exact_assignees", Refuse("--filter assigned=NAME lists those of somebody")),
-            many('t', "teams", Refuse("name the team's services with --service")),
-            many('T', "exact_teams", Refuse("name the team's services with --service")),
-            one('n', "name", Refuse("--filter title=TEXT lists those with a part of the title")),
-            on(' ', "notes", Refuse("`pd show INCIDENT` has the notes in the timeline")),
+            many('E', "exact_assignees", Refuse("use --filter assigned=NAME instead")),
+            many('t', "teams", Refuse("select the team's services with --service")),
+            many('T', "exact_teams", Refuse("select the team's services with --service")),
+            one('n', "name", Refuse("use --filter title=TEXT instead")),
+            on(' ', "notes", Refuse("`pd show INCIDENT` includes notes in the timeline")),
             KEYS,
             DELIMITER,
         ],
@@ -72,7 +72,7 @@ pub(super) const RULES: &[Rule] = &[
         )
     },
     Rule {
-        shown: "note ID TEXT, or without a text api GET /incidents/ID/notes",
+        shown: "note ID TEXT, or api GET /incidents/ID/notes to list notes",
         ..special("incident notes", "note", &[one('i', "id", Keep), one('n', "note", Keep)], special::notes)
     },
     Rule {
@@ -146,7 +146,7 @@ pub(super) const RULES: &[Rule] = &[
                 PIPE_IN,
                 one(' ', "message", Place(2)),
                 one(' ', "subject", Opt("--subject")),
-                one(' ', "html_message", Refuse("give the text with --message")),
+                one(' ', "html_message", Refuse("pass plain text with --message")),
             ],
         )
     },
@@ -160,14 +160,14 @@ pub(super) const RULES: &[Rule] = &[
                 one('t', "title", Keep),
                 NOT_MINE,
                 on('p', "pipe", NO_ME),
-                one(' ', "prefix", Refuse("give the whole title with -t")),
+                one(' ', "prefix", Refuse("pass the full title with -t")),
             ],
             special::rename,
         )
     },
     Rule {
         aliases: &["incident update"],
-        shown: "ack, resolve, unack, urgency, priority or api PUT, by the key",
+        shown: "ack, resolve, unack, urgency, priority or api PUT, depending on the key",
         ..special(
             "incident set",
             "api",

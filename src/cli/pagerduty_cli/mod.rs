@@ -51,7 +51,7 @@ pub(super) fn translate(args: &[String]) -> Translation {
         Err(ParseError::Unknown(_)) if rule.is_ours_too() => Translation::NotApplicable,
         Err(ParseError::Unknown(what)) => Translation::Unsupported(CliError::usage(
             format!("`{what}` is not supported by `pd {}`", rule.theirs),
-            format!("the command here is `pd {}`; `pd help pagerduty-cli` lists all of them", rule.ours),
+            format!("the equivalent command is `pd {}`; see `pd help pagerduty-cli`", rule.ours),
         )),
     }
 }
@@ -80,7 +80,7 @@ fn suggest_replacement(words: &[&str]) -> Translation {
     });
     match known {
         Some((theirs, hint)) => Translation::Unsupported(CliError::usage(
-            format!("`pd {theirs}` of PagerDuty's community CLI is not supported"),
+            format!("the PagerDuty community CLI command `pd {theirs}` is not supported"),
             *hint,
         )),
         None => missing_verb(words.first().copied().unwrap_or_default()),
@@ -96,8 +96,8 @@ fn missing_verb(noun: &str) -> Translation {
         return Translation::NotApplicable;
     }
     Translation::Unsupported(CliError::usage(
-        format!("`pd {noun}` of PagerDuty's community CLI needs a subcommand"),
-        format!("{}; `pd help pagerduty-cli` lists the commands here", verbs.join(", ")),
+        format!("the PagerDuty community CLI command `pd {noun}` requires a subcommand"),
+        format!("available subcommands: {}; see `pd help pagerduty-cli`", verbs.join(", ")),
     ))
 }
 

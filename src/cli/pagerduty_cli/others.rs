@@ -48,7 +48,7 @@ pub(super) const RULES: &[Rule] = &[
             &[
                 one('i', "id", Opt("--user")),
                 one('e', "email", Opt("--user")),
-                on('m', "me", Refuse("`pd oncall --user` with your own name or e-mail address")),
+                on('m', "me", Refuse("use `pd oncall --user` with your name or email address")),
                 on('a', "always", OptionMeaning::Nothing),
                 one(' ', "since", Opt("--at")),
                 one(' ', "until", Opt("--until")),
@@ -75,7 +75,7 @@ pub(super) const RULES: &[Rule] = &[
                 ONE_ID,
                 PART,
                 one(' ', "since", Opt("--since")),
-                one(' ', "until", Refuse("give --days instead")),
+                one(' ', "until", Refuse("use --days instead")),
             ],
         )
     },
@@ -88,7 +88,7 @@ pub(super) const RULES: &[Rule] = &[
                 ONE_ID,
                 PART,
                 one(' ', "since", Opt("--since")),
-                one(' ', "until", Refuse("give --days instead")),
+                one(' ', "until", Refuse("use --days instead")),
                 KEYS,
                 DELIMITER,
             ],
@@ -135,7 +135,7 @@ pub(super) const RULES: &[Rule] = &[
                 PART,
                 one('u', "user_id", Opt("--user")),
                 one('U', "user_email", Opt("--user")),
-                on('m', "me", Refuse("give --user_email with your own address")),
+                on('m', "me", Refuse("use --user_email with your email address")),
                 one(' ', "start", Opt("--start")),
                 one(' ', "end", Opt("--end")),
             ],
@@ -183,12 +183,12 @@ pub(super) const RULES: &[Rule] = &[
                 many('L', "link_hrefs", Keep),
                 many('T', "link_texts", Keep),
                 many('I', "image_srcs", Keep),
-                many('H', "image_hrefs", Refuse("an image has an address and a description: -I and -A")),
+                many('H', "image_hrefs", Refuse("images only support a URL (-I) and alt text (-A)")),
                 many('A', "image_alts", Keep),
                 one('e', "endpoint", Keep),
                 on('p', "pipe", Keep),
-                one(' ', "timestamp", Refuse("an event has the time at which it is sent")),
-                one('c', "client", Refuse("the client is `pd`")),
+                one(' ', "timestamp", Refuse("events are timestamped when they are sent")),
+                one('c', "client", Refuse("the client is always `pd`")),
                 one('u', "client_url", Refuse("add a link with -L")),
             ],
             special::event,
@@ -227,14 +227,15 @@ pub(super) const RULES: &[Rule] = &[
     Rule { shown: "context use NAME", ..rule("auth use", "context use", &[one('a', "alias", Place(1))]) },
 ];
 
-const PIPE_IN_REFUSED: Flag = on('p', "pipe", Refuse("name them, or `xargs pd service disable`"));
+const PIPE_IN_REFUSED: Flag =
+    on('p', "pipe", Refuse("pass the services as arguments, or use `xargs pd service disable`"));
 
 const REST: &[Flag] = &[
     one('e', "endpoint", Keep),
     many('P', "params", Keep),
     one('d', "data", Keep),
-    many('H', "headers", Refuse("`pd api` sends the headers that are needed")),
-    on('t', "table", Refuse("--jq makes columns: --jq '.[] | [.id, .name] | @tsv'")),
+    many('H', "headers", Refuse("`pd api` sets the required headers automatically")),
+    on('t', "table", Refuse("use --jq to build columns: --jq '.[] | [.id, .name] | @tsv'")),
     one(' ', "limit", Keep),
     on('p', "pipe", Keep),
     KEYS,

@@ -42,7 +42,10 @@ impl ParsedArgs {
     /// The last value of a required option.
     pub(super) fn required(&self, long: &str) -> Result<&str, CliError> {
         self.one(long).ok_or_else(|| {
-            CliError::usage(format!("--{long} is missing"), "`pd help pagerduty-cli` lists what is accepted")
+            CliError::usage(
+                format!("--{long} is required"),
+                "see `pd help pagerduty-cli` for supported options",
+            )
         })
     }
 

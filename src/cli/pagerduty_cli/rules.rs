@@ -98,11 +98,12 @@ pub(super) const fn special(
 }
 
 pub(super) const NO_KEYS: OptionMeaning =
-    Refuse("--columns has more columns, and --jq any field of the JSON");
-pub(super) const NO_LIMIT: OptionMeaning = Refuse("all of them are listed; pipe into `head`");
-pub(super) const NO_OPEN: OptionMeaning = Refuse("`pd open INCIDENT` opens an incident in the browser");
-pub(super) const NO_ME: OptionMeaning =
-    Refuse("name them: `pd list --me -q` prints the ids of yours, and `-` reads ids");
+    Refuse("use --columns to select columns, or --jq to extract any JSON field");
+pub(super) const NO_LIMIT: OptionMeaning = Refuse("pipe the output to `head` instead");
+pub(super) const NO_OPEN: OptionMeaning = Refuse("use `pd open INCIDENT` to open an incident in the browser");
+pub(super) const NO_ME: OptionMeaning = Refuse(
+    "specify the incidents; `pd list --me -q` prints the IDs of yours, and `-` reads IDs from standard input",
+);
 
 /// Options that all of their commands take.
 pub(super) const COMMON: [Flag; 14] = [

@@ -15,7 +15,9 @@ fn single<'r>(read: &'r ParsedArgs, long: &str) -> Result<&'r str, CliError> {
     match read.all(long).as_slice() {
         [one] => Ok(one),
         [] => read.required(long),
-        _ => Err(CliError::usage(format!("--{long} has several values"), "give one at a time")),
+        _ => {
+            Err(CliError::usage(format!("--{long} accepts only one value"), "run the command once per value"))
+        }
     }
 }
 
@@ -100,7 +102,8 @@ pub(super) fn set(read: &ParsedArgs) -> Words {
         ("priority", priority) => vec!["priority".to_owned(), priority.to_owned()],
         ("title", title) => return field(single(read, "ids")?, "title", title),
         _ => {
-            let hint = "status, urgency, priority and title can be set; `pd api PUT` sets the rest";
+            let hint =
+                "only status, urgency, priority and title can be set; use `pd api PUT` for other fields";
             return Err(CliError::usage(format!("`{key}` cannot be set to `{value}`"), hint));
         }
     };
@@ -131,8 +134,8 @@ pub(super) fn event(read: &ParsedArgs) -> Words {
             return Ok(args);
         }
         _ => {
-            let hint = "`pd ack KEY` acknowledges the incident with that dedup key";
-            return Err(CliError::usage("an event can only trigger or resolve here", hint));
+            let hint = "use `pd ack KEY` to acknowledge the incident with that dedup key";
+            return Err(CliError::usage("only the trigger and resolve actions are supported", hint));
         }
     }
     let mut args = words("trigger");
@@ -165,7 +168,10 @@ pub(super) fn event(read: &ParsedArgs) -> Words {
 fn details(read: &ParsedArgs) -> Result<Vec<String>, CliError> {
     let (keys, values) = (read.all("keys"), read.all("values"));
     if keys.len() != values.len() {
-        return Err(CliError::usage("there are not as many keys as values", "give a -v for each -k"));
+        return Err(CliError::usage(
+            "the number of keys does not match the number of values",
+            "pass one -v for each -k",
+        ));
     }
     let json = read.one("jsonvalues").is_some();
     let detail = |(key, value): (&str, &str)| {
@@ -186,13 +192,13 @@ pub(super) fn rest(read: &ParsedArgs, method: &str) -> Words {
     let writes = matches!(method, "POST" | "PUT");
     let params = read.all("params");
     if writes && !params.is_empty() {
-        let hint = "write them after the path: /incidents?x=y";
-        return Err(CliError::usage("--params cannot go with a body", hint));
+        let hint = "append them to the path instead: /incidents?x=y";
+        return Err(CliError::usage("--params cannot be used with POST or PUT", hint));
     }
     args.extend(params.into_iter().flat_map(|param| ["-f".to_owned(), param.to_owned()]));
     if let Some(data) = read.one("data").filter(|_| writes) {
         let Ok(Value::Object(body)) = serde_json::from_str(data) else {
-            return Err(CliError::usage("--data is no JSON object", "it begins with { and ends with }"));
+            return Err(CliError::usage("--data must be a JSON object", "enclose the data in { and }"));
         };
         for (key, value) in body {
             args.extend(["-F".to_owned(), format!("{key}={value}")]);
@@ -204,7 +210,7 @@ pub(super) fn rest(read: &ParsedArgs, method: &str) -> Words {
             args.extend(["--jq".to_owned(), ".[].id".to_owned()]);
         }
         if let Some(limit) = read.one("limit") {
-            let hint = format!("--jq '.[:{limit}]' shows the first");
+            let hint = format!("use --jq '.[:{limit}]' instead");
             return Err(CliError::usage("--limit is not supported", hint));
         }
     }

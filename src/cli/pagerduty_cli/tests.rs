@@ -148,20 +148,20 @@ fn who_asks_goes_beside() {
 fn what_is_not_here_says_what_is() {
     refused("incident create -t x", "pd trigger SUMMARY");
     refused("incident list -k foo", "--columns");
-    refused("incident ack --nope", "the command here is `pd ack`");
+    refused("incident ack --nope", "the equivalent command is `pd ack`");
     refused("incident assign -m -U ann", "pd list --me -q");
     refused("incident set -i Q1 -k title2 -v x", "can be set");
     refused("auth add", "pd context add");
     refused("incident", "ack, resolve, list");
     refused("incident nope -i Q1", "ack, resolve, list");
     refused("rest", "get, delete, post, put, fetch");
-    refused("bs list", "pd service list");
-    refused("tag list", "pd team list");
+    refused("bs list", "pd business-service list");
+    refused("tag list", "pd api GET /tags");
     refused("ep create", "pd policy create");
     refused("analytics incident -j", "pd list --all -o csv");
     refused("event alert -a acknowledge -d k", "pd ack KEY");
-    refused("event alert", "--summary is missing");
-    refused("rest post -e /x -d nope", "no JSON object");
+    refused("event alert", "--summary is required");
+    refused("rest post -e /x -d nope", "must be a JSON object");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use super::serve::InstallationArgs;
 use crate::error::Exit;
 use crate::session::Session;
 
-/// Regain administrator access
+/// Regain admin access
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -22,21 +22,21 @@ enum Command {
 
 const TOKEN_EXAMPLES: &str = "\
 Examples:
-  On the server's machine, as the server's user or as root:
+  On the server host, as root or the user that runs the server:
   $ pd admin token
 
-  Save it to a file, to create others with it (`pd key create laptop --user ann --token-file admin-token`):
+  Save the token to a file and use it to create others (`pd key create laptop --user ann --token-file admin-token`):
   $ pd admin token -q --data /var/lib/pd > admin-token";
 
-/// Create an API token with all rights
+/// Create an API token with full permissions
 ///
-/// Works only on the server's machine, and needs no other token: whoever may write to the data directory has all
-/// rights. The server creates the token at once, or when it starts; on a cluster, use any node's machine. The audit log
-/// records it.
+/// Must be run on the server host (in a cluster, on any node). No existing token is required, because write access to
+/// the data directory grants full access. The token works immediately if the server is running, or otherwise once it
+/// starts. Its creation is recorded in the audit log.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = TOKEN_EXAMPLES)]
 struct Token {
-    /// Label of the token
+    /// Label for the token
     #[arg(long, value_name = "LABEL", default_value = "pd admin token")]
     label: String,
     #[command(flatten)]
@@ -56,12 +56,14 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let now = session.now();
     session.out.object("token", &object, |_| token.clone(), now)?;
     if !works {
-        session.out.note("no server runs on this data directory: the token works once one has started");
+        session
+            .out
+            .note("no server is running with this data directory; the token will work once one starts");
     }
     if session.out.is_text() {
         session.out.note(
-            "the token is not shown again. It has all rights, as the account: \
-             `PD_TOKEN=… pd key create LABEL --user NAME` creates one for a user",
+            "copy this token now; it will not be shown again. It is an account token with full \
+             permissions. To create a user token, run `PD_TOKEN=… pd key create LABEL --user NAME`",
         );
     }
     Ok(Exit::Ok)

@@ -19,11 +19,11 @@ Examples:
 
 /// Back up an installation
 ///
-/// Copies its stores and its key file into a new directory. The server may run meanwhile.
+/// Copies the database and key file to a new directory. Safe to run while the server is running.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Directory to create; it must not exist. `-` writes a checked backup as a tar stream
+    /// Directory to create (must not exist), or `-` to write a verified backup as a tar stream
     #[arg(value_name = "DIR")]
     to: PathBuf,
     #[command(flatten)]
@@ -35,8 +35,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if args.to.as_os_str() == "-" {
         if std::io::stdout().is_terminal() {
             anyhow::bail!(CliError::usage(
-                "a backup is not written to a terminal",
-                "pipe it, or name a directory"
+                "refusing to write a backup to a terminal",
+                "redirect the output, or specify a directory"
             ));
         }
         session.out.restrict_file();

@@ -19,9 +19,10 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Check a server configuration without starting a server
+    /// Validate a server configuration without starting the server
     ///
-    /// Also reads the files that it names. As root, it does so with the rights of the data directory's owner.
+    /// Also checks that the files it references are readable. When run as root, reads them with the permissions of the
+    /// data directory's owner.
     #[command(after_long_help = EXAMPLES)]
     Check(InstallationArgs),
     View(View),
@@ -29,7 +30,7 @@ enum Command {
 
 /// Show the effective client settings
 ///
-/// Context, server and options, without tokens and keys.
+/// Shows the context, server and options. Tokens and keys are not printed.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd config view\n  $ pd config view --origin --context prod")]
 struct View {
@@ -53,9 +54,8 @@ fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit
     let installation = place.installation(session)?;
     let config = &installation.config;
     pd_server::preflight::check(&installation)?;
-    let name = place
-        .config_file()
-        .map_or_else(|| "no file, all defaults".to_owned(), |path| path.display().to_string());
+    let name =
+        place.config_file().map_or_else(|| "built-in defaults".to_owned(), |path| path.display().to_string());
     let secure = if config.is_https() { "https" } else { "http" };
     let email = match &config.deliver.email {
         Some(email) => email.relays.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
@@ -63,7 +63,7 @@ fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit
     };
     let listen = format!("{secure}://{}", config.listen);
     let (data, incidents) = (installation.data.display().to_string(), config.store.incidents.to_string());
-    let text = format!("{name}: ok\nlisten\t{listen}\ndata\t{data}\nincidents\t{incidents}\ne-mail\t{email}");
+    let text = format!("{name}: ok\nlisten\t{listen}\ndata\t{data}\nincidents\t{incidents}\nemail\t{email}");
     let object = json!({"file": name, "ok": true, "listen": listen, "data": data, "incidents": incidents, "email": email});
     session.out.object("configuration", &object, |_| text, session.now())?;
     Ok(Exit::Ok)
@@ -151,7 +151,7 @@ fn options(session: &Session) -> Vec<Setting> {
         ("timeout", format!("{:?}", global.timeout)),
         (
             "retry",
-            global.retry.map_or_else(|| "5s for events, 2s for the rest".to_owned(), |it| format!("{it:?}")),
+            global.retry.map_or_else(|| "5s for events, 2s otherwise".to_owned(), |it| format!("{it:?}")),
         ),
     ];
     settings

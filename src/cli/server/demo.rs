@@ -27,46 +27,48 @@ const EXAMPLES: &str = "\
 Examples:
   $ pd demo
 
-  Print the story at double speed, then exit:
+  Print the scenario at double speed, then exit:
   $ pd demo --no-tui --speed 2 --exit
 
-While it runs, from another terminal, with the line that it prints:
+To connect from another terminal, use the PD_CONFIG path that the demo prints:
   PD_CONFIG=/tmp/pd-demo-…/config.toml pd list";
 
 /// Shown before the first step; the user may already do something.
-const BEGINS: &str = "you are ann, on call with bob and carol. What happens in your shop is shown here. Press any key you \
-                      like: ? shows the keys, and q ends the demo";
+const BEGINS: &str = "you are ann, on call with bob and carol. This panel shows what is happening at your online shop. \
+     Feel free to explore: press ? for keyboard shortcuts, or q to quit";
 /// Shown after the last step.
-const ENDS: &str =
-    "The story ends here. The server keeps running: acknowledge, resolve, trigger what you like.";
+const ENDS: &str = "End of the scenario. The server is still running, so you can acknowledge, resolve and trigger \
+     incidents.";
 
 /// How long the terminal UI may take to restore the terminal.
 const VIEW_EXIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Run a demo server
 ///
-/// Shows a small team and incidents that unfold. The server runs in a temporary directory and on a free port of this
-/// machine; pages go only to its own console, and nothing is left when it ends.
+/// Plays a major incident with a small team, from the first page to the postmortem. The server uses a temporary directory and a free
+/// local port. Pages only go to the server console, and everything is removed on exit.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Print the story instead of opening the terminal UI
+    /// Print the scenario instead of opening the terminal UI
     #[arg(long)]
     no_tui: bool,
-    /// Do not open the app in a browser
+    /// Do not open the web app in a browser
     #[arg(long)]
     no_browser: bool,
-    /// How many times faster the story runs
+    /// Playback speed multiplier
     #[arg(long, value_name = "TIMES", default_value = "1", value_parser = story::pace)]
     speed: Pace,
-    /// Exit after the story instead of waiting for Ctrl-C
+    /// Exit when the scenario ends instead of waiting for Ctrl-C
     #[arg(long)]
     exit: bool,
 }
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?;
     runtime.block_on(run_demo(session, args))
 }
 
@@ -107,7 +109,7 @@ async fn run_story(session: &mut Session, args: &Args, server: &mut Server) -> a
         } => Ok(came),
     };
     came.unwrap_or_else(|how| {
-        let message = format!("the demo's server ended unexpectedly: {how}\n{}", server.last_log_lines());
+        let message = format!("the demo server exited unexpectedly: {how}\n{}", server.last_log_lines());
         Err(CliError::failed(message).into())
     })
 }
@@ -120,7 +122,8 @@ async fn print_story(
     contexts: &Path,
 ) -> anyhow::Result<Exit> {
     let said = format!(
-        "A server is running, with ann, bob and carol. Use it from another terminal:\n  PD_CONFIG={0} pd list\n  PD_CONFIG={0} pd open\n",
+        "A demo server is running with users ann, bob and carol. Try it from another terminal:\n  \
+         PD_CONFIG={0} pd list\n  PD_CONFIG={0} pd open\n",
         contexts.display()
     );
     if session.out.is_text() {
@@ -133,7 +136,7 @@ async fn print_story(
     if args.exit {
         return Ok(Exit::Ok);
     }
-    session.out.note(&format!("{ENDS} Ctrl-C ends it."));
+    session.out.note(&format!("{ENDS} Press Ctrl-C to stop it."));
     std::future::pending().await
 }
 
@@ -166,8 +169,9 @@ async fn run_steps(
 /// Shows the story in the terminal UI, and ends with it.
 async fn show(session: &mut Session, args: &Args, cast: &Actors, contexts: &Path) -> anyhow::Result<Exit> {
     let path = contexts.with_file_name("story");
-    let mut told = std::fs::File::create(&path).context("cannot write the story")?;
-    let mut tell = |at: u64, says: &str| writeln!(told, "{at}\t{says}").context("cannot write the story");
+    let mut told = std::fs::File::create(&path).context("cannot write the scenario file")?;
+    let mut tell =
+        |at: u64, says: &str| writeln!(told, "{at}\t{says}").context("cannot write the scenario file");
     tell(0, BEGINS)?;
     let mut view = TuiProcess::open(contexts, &path)?;
     let clock = session.clock().clone();
@@ -184,7 +188,7 @@ async fn show(session: &mut Session, args: &Args, cast: &Actors, contexts: &Path
     };
     let ended = tokio::select! {
         biased;
-        ended = view.child.wait() => Some(ended.context("cannot wait for the terminal UI")?),
+        ended = view.child.wait() => Some(ended.context("failed to wait for the TUI process")?),
         () = story => None,
     };
     view.stop(&*clock).await;
@@ -193,7 +197,7 @@ async fn show(session: &mut Session, args: &Args, cast: &Actors, contexts: &Path
     }
     match ended {
         Some(status) if !status.success() => {
-            Err(CliError::failed(format!("the terminal UI has exited: {status}")).into())
+            Err(CliError::failed(format!("the TUI exited unexpectedly: {status}")).into())
         }
         _ => Ok(Exit::Ok),
     }
@@ -206,14 +210,14 @@ struct TuiProcess {
 
 impl TuiProcess {
     fn open(contexts: &Path, story: &Path) -> anyhow::Result<Self> {
-        let program = std::env::current_exe().context("cannot find this program")?;
+        let program = std::env::current_exe().context("cannot locate the pd binary")?;
         let mut command = Command::new(program);
         command.args(["tui", "--story"]).arg(story).env("PD_CONFIG", contexts).env("PD_CONTEXT", "local");
         // These would point it to another server.
         for name in ["PD_URL", "PD_TOKEN", "PD_ROUTING_KEY"] {
             command.env_remove(name);
         }
-        Ok(Self { child: command.spawn().context("cannot open the terminal UI")? })
+        Ok(Self { child: command.spawn().context("failed to start the TUI")? })
     }
 
     async fn stop(&mut self, clock: &dyn Clock) {
@@ -236,7 +240,7 @@ struct EndSignals {
 
 impl EndSignals {
     fn listen() -> anyhow::Result<Self> {
-        let watch = |kind| signal(kind).context("cannot watch for signals");
+        let watch = |kind| signal(kind).context("cannot install signal handlers");
         Ok(Self {
             interrupt: watch(SignalKind::interrupt())?,
             terminate: watch(SignalKind::terminate())?,

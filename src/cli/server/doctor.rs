@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::error::Exit;
+use crate::incidents::view::count_of;
 use crate::output::{Tone, escape};
 use crate::session::Session;
 
@@ -14,13 +15,13 @@ const EXAMPLES: &str = "\
 Examples:
   $ pd doctor
 
-  As JSON, such as for a bug report; it contains no tokens and no keys:
+  As JSON, for a bug report (contains no tokens or keys):
   $ pd doctor -o json
 
   For another server:
   $ pd doctor --context prod
 
-Exit code: 0 no failures (there may be warnings), 1 failures.";
+Exits with code 1 if any check fails. Warnings do not affect the exit code.";
 
 /// Diagnose client and server problems
 ///
@@ -104,9 +105,9 @@ fn describe(findings: &[Finding]) -> String {
     }
     let count = |state: State| findings.iter().filter(|finding| finding.state == state).count();
     lines.push(format!(
-        "{} ok, {} to check, {} failed",
+        "{} ok, {}, {} failed",
         count(State::Ok),
-        count(State::Warn),
+        count_of(count(State::Warn), "warning"),
         count(State::Fail)
     ));
     lines.join("\n")
@@ -128,7 +129,7 @@ mod tests {
                 "ok    spool   nothing waits",
                 "fail  server  cannot be reached",
                 "              -> start it",
-                "1 ok, 0 to check, 1 failed",
+                "1 ok, 0 warnings, 1 failed",
             ]
         );
     }

@@ -1,16 +1,17 @@
 //! `pd drill`: injects failures and reports their effect.
 
+mod servers;
+
 use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
-use http::Method;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
 use pd_domain::channel::Channel;
+use pd_wire::endpoints;
 use pd_wire::rest::drill::{CanarySummary, Drill, DrillKind, NewDrill, Percentiles};
 use pd_wire::rest::envelope::One;
-use pd_wire::status::Status;
-use serde_json::json;
 
+use self::servers::Servers;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::output::{Cell, Column, Fit, TimeFormat, Tone, column, escape, shrinking, wide};
@@ -27,10 +28,12 @@ Examples:
   $ pd drill run provider --channel email --for 2m
   $ pd drill run clock --by -30s --for 1m -o json
 
-A drill is announced as an incident of the service `pd drill` before it starts. Canary events open incidents there,
-too; their messages stay inside of pd, so nobody is paged. The failure ends after the given time, by `pd drill stop`,
-with the server, or when real alerts are at risk: work or a canary is overdue, canaries are refused, or the store's
-margin falls. Real events are processed meanwhile, and affected as by a real failure.";
+Before it starts, a drill is announced with an incident on the `pd drill` service. Canary events also open incidents
+on that service, but their notifications never leave pd, so nobody is paged. Real events are still processed, and are
+affected just as they would be by a real failure.
+
+The failure ends after the given duration, when you run `pd drill stop`, or when the server exits. It also ends if real
+alerts are at risk: processing or a canary is overdue, canaries are rejected, or the store loses redundancy.";
 
 const LIST_EXAMPLES: &str = "Examples:\n  $ pd drill list";
 
@@ -56,34 +59,36 @@ pub(crate) struct Args {
 enum Command {
     List(List),
     Run(Run),
+    #[command(alias = "show")]
     Report(Report),
     Stop(Stop),
 }
 
-/// List drills, and why one cannot start on this node now
+/// List available drills and whether they can run on this node
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = LIST_EXAMPLES)]
 struct List {}
 
-/// Run a drill on the node that answers, and print its report
+/// Run a drill and print its report
 ///
-/// Exits with 0 if every accepted canary was processed in time and once.
+/// The drill runs on the node that handles the request. Exits with code 0 if every accepted canary was processed on
+/// time and exactly once.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = RUN_EXAMPLES)]
 struct Run {
-    /// Name of the drill; `pd drill list` shows them
-    #[arg(value_name = "NAME", value_parser = ["datacenter", "slow-store", "node", "provider", "duplicate-input", "clock"])]
+    /// Drill to run (see `pd drill list`)
+    #[arg(value_name = "NAME", value_parser = ["datacenter", "slow-store", "node", "provider", "duplicate-input", "clock", "database"])]
     name: String,
-    /// Length of the failure [default: 5m; for `node` without other processes: 30s]
+    /// How long the failure lasts [default: 5m; 30s for `database`, and for `node` on a single server]
     #[arg(long = "for", value_name = "DURATION", value_parser = length)]
     lasts: Option<Duration>,
-    /// For `datacenter`: whose store nodes fail [default: the one that the node prefers]
+    /// For `datacenter`: the datacenter whose store nodes fail [default: this node's preferred datacenter]
     #[arg(long, value_name = "NAME")]
     datacenter: Option<String>,
-    /// For `provider`: which channel fails [default: the first one]
+    /// For `provider`: the channel that fails [default: the first one]
     #[arg(long, value_name = "CHANNEL", value_parser = channels())]
     channel: Option<String>,
-    /// For `slow-store`: added latency; for `clock`: offset, with `-` behind [default: 500ms; 20s]
+    /// Added latency for `slow-store` [default: 500ms], or offset for `clock`, negative for behind [default: 20s]
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = signed)]
     by: Option<i64>,
     #[command(flatten)]
@@ -94,22 +99,22 @@ fn channels() -> PossibleValuesParser {
     PossibleValuesParser::new(Channel::all_with_provider().map(Channel::name))
 }
 
-/// Show the reports of this node's drills, or one of them
+/// Show drill reports for this node
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = REPORT_EXAMPLES)]
 struct Report {
-    /// Id of the drill [default: all, in short]
+    /// Drill ID [default: a summary of all drills]
     #[arg(value_name = "DRILL")]
     id: Option<String>,
 }
 
 /// Stop a running drill
 ///
-/// Its report follows.
+/// Use `pd drill report` to see the result.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = STOP_EXAMPLES)]
 struct Stop {
-    /// Id of the drill [default: the running one]
+    /// Drill ID [default: the running drill]
     #[arg(value_name = "DRILL")]
     id: Option<String>,
 }
@@ -120,7 +125,9 @@ fn signed(typed: &str) -> Result<i64, String> {
         Some(long) => (-1, long),
         None => (1, typed),
     };
-    i64::try_from(length(long)?.as_millis()).map(|millis| sign * millis).map_err(|_| "too long".to_owned())
+    i64::try_from(length(long)?.as_millis())
+        .map(|millis| sign * millis)
+        .map_err(|_| "duration is too long".to_owned())
 }
 
 const KINDS: [Column<DrillKind>; 3] = [
@@ -169,10 +176,15 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     match args.command {
         Command::List(List {}) => {
-            let kinds = client.many::<DrillKind>(&Request::get("/drills/kinds")).await?;
+            let kinds = client.many(&endpoints::LIST_DRILL_KINDS.call()).await?;
             session.list("drill", &kinds, &KINDS, "no drills")
         }
-        Command::Run(args) => begin(session, &client, &args).await,
+        Command::Run(args) => {
+            let result = begin(session, &client, &args).await;
+            // The drill itself made the reads stale.
+            session.forget_stale();
+            result
+        }
         Command::Report(args) => report(session, &client, args.id.as_deref()).await,
         Command::Stop(args) => stop(session, &client, args.id).await,
     }
@@ -189,16 +201,16 @@ async fn begin(session: &mut Session, client: &Client, args: &Run) -> anyhow::Re
     if args.dry.is_set() {
         return print_dry_run(session, client, args, &asked).await;
     }
-    let request = Request::command(Method::POST, "/drills", json!(One(asked)));
+    let request = endpoints::START_DRILL.send(One(asked));
     let mut drill = client.one::<Drill>(&request).await?;
     session.out.note(&format!(
-        "{} on {}, for {} s; `pd drill stop` ends it",
+        "{} on {} for {} s; run `pd drill stop` to end it early",
         escape(&drill.does),
         escape(&drill.node),
         drill.seconds
     ));
-    // Reports are per node: ask the one that runs the drill, not another one of the context.
-    let path = format!("/drills/{}", drill.id);
+    let servers = Servers::of(client).await?;
+    let poll = endpoints::GET_DRILL.call_at(&drill.id);
     let bar = session.out.progress();
     let mut shown = String::new();
     let mut entered = session.clock().monotonic();
@@ -211,14 +223,14 @@ async fn begin(session: &mut Session, client: &Client, args: &Run) -> anyhow::Re
         let since = session.clock().monotonic().saturating_sub(entered).as_secs();
         bar.show(
             match shown.as_str() {
-                "during" => "during",
+                "during" => "injecting failure",
                 _ => "canaries",
             },
             if shown == "during" { since } else { 0 },
             drill.seconds,
         );
         session.clock().sleep(POLL_INTERVAL).await;
-        drill = client.one::<Drill>(&Request::get(&path)).await?;
+        drill = servers.send_to_owner(&poll).await?;
     }
     drop(bar);
     show(session, &drill)?;
@@ -232,10 +244,10 @@ async fn print_dry_run(
     args: &Run,
     asked: &NewDrill,
 ) -> anyhow::Result<Exit> {
-    let kinds = client.many::<DrillKind>(&Request::get("/drills/kinds")).await?;
+    let kinds = client.many(&endpoints::LIST_DRILL_KINDS.call()).await?;
     let kind = kinds.iter().find(|kind| kind.id == args.name);
     if let Some(why) = kind.and_then(|kind| kind.why_not.as_ref()) {
-        anyhow::bail!(CliError::failed(format!("{} cannot begin: {}", args.name, escape(why))));
+        anyhow::bail!(CliError::failed(format!("cannot start {}: {}", args.name, escape(why))));
     }
     let does = kind.map(|kind| escape(&kind.does)).unwrap_or_default();
     let what = format!("run {} for {} s: {does}", args.name, asked.seconds);
@@ -247,50 +259,51 @@ async fn failure_duration(client: &Client, args: &Run) -> anyhow::Result<Duratio
     if let Some(lasts) = args.lasts {
         return Ok(lasts);
     }
-    let alone =
-        args.name == "node" && client.one::<Status>(&Request::get("/status")).await?.processes.len() < 2;
-    Ok(Duration::from_secs(if alone { 30 } else { 300 }))
+    let alone = args.name == "node" && client.one(&endpoints::GET_STATUS.call()).await?.processes.len() < 2;
+    Ok(Duration::from_secs(if alone || args.name == "database" { 30 } else { 300 }))
 }
 
 fn phase_text(phase: &str, drill: &Drill) -> String {
     match phase {
         "before" => {
-            format!("announced as incident {}; canaries before", drill.incident_number.unwrap_or_default())
+            format!(
+                "opened incident {} to announce the drill; sending test alerts for a baseline",
+                drill.incident_number.unwrap_or_default()
+            )
         }
-        "during" => "begun; canaries during".to_owned(),
-        "after" => "over; canaries after".to_owned(),
+        "during" => "failure injected; sending canaries".to_owned(),
+        "after" => "failure ended; sending canaries to verify recovery".to_owned(),
         other => other.to_owned(),
     }
 }
 
 async fn report(session: &mut Session, client: &Client, id: Option<&str>) -> anyhow::Result<Exit> {
+    let servers = Servers::of(client).await?;
     match id {
         Some(id) => {
-            let drill = client.one::<Drill>(&Request::get(format!("/drills/{id}"))).await?;
+            let drill = servers.send_to_owner(&endpoints::GET_DRILL.call_at(id)).await?;
             show(session, &drill)?;
             Ok(Exit::Ok)
         }
-        None => {
-            let drills = client.many::<Drill>(&Request::get("/drills")).await?;
-            session.list("drill", &drills, &REPORTS, "no drill has run here")
-        }
+        None => session.list("drill", &servers.drills().await?, &REPORTS, "no drills have been run"),
     }
 }
 
 async fn stop(session: &mut Session, client: &Client, id: Option<String>) -> anyhow::Result<Exit> {
+    let servers = Servers::of(client).await?;
     let id = match id {
         Some(id) => id,
         None => {
-            let drills = client.many::<Drill>(&Request::get("/drills")).await?;
+            let drills = servers.drills().await?;
             let running = drills.iter().find(|drill| drill.ended_at.is_none());
             let running = running.map(|drill| drill.id.clone());
             running.ok_or_else(|| {
-                CliError::not_found("no drill is running here", "`pd drill report` shows those that ran")
+                CliError::not_found("no drill is running", "run `pd drill report` to list past drills")
             })?
         }
     };
-    client.send(&Request::command(Method::PUT, format!("/drills/{id}/stop"), json!({}))).await?;
-    session.out.note("stopped; `pd drill report` shows its result");
+    servers.send_to_owner(&endpoints::STOP_DRILL.call_at(&id)).await?;
+    session.out.note("drill stopped; run `pd drill report` to see the result");
     Ok(Exit::Ok)
 }
 
@@ -308,7 +321,7 @@ fn describe(drill: &Drill, moment: &TimeFormat) -> String {
         out += &format!("  {}\n", tone.paint(&escape(reason)));
     }
     out += &format!(
-        "  {}, for {} s; begun {}",
+        "  {}, for {} s; started {}",
         escape(&drill.does),
         drill.seconds,
         moment.show(&drill.begun_at)
@@ -316,9 +329,20 @@ fn describe(drill: &Drill, moment: &TimeFormat) -> String {
     if let Some(number) = drill.incident_number {
         out += &format!("; incident {number}");
     }
+    if drill.kind == "database" {
+        out += &format!("\n  outage pages sent: {}", drill.outage_pages);
+    }
     out += &format!(
         "\n{:<8}{:>6}{:>10}{:>9}{:>6}{:>6}{:>10}   {:<26}{}\n",
-        "", "sent", "accepted", "refused", "lost", "late", "repeated", "accepted after s", "reached after s"
+        "",
+        "sent",
+        "accepted",
+        "rejected",
+        "lost",
+        "late",
+        "repeated",
+        "accept latency (s)",
+        "page latency (s)"
     );
     for (phase, canaries) in [("before", &drill.before), ("during", &drill.during), ("after", &drill.after)] {
         let CanarySummary { sent, accepted, refused, lost, late, repeated, .. } = canaries;

@@ -14,12 +14,12 @@ Examples:
   List the journals:
   $ pd journal
 
-  Print facts as JSON, one per line:
+  Print entries as JSON, one per line:
   $ pd journal incidents --from 100 --limit 20 -o jsonl";
 
 /// Print journal entries
 ///
-/// Without the name of a journal, lists the journals.
+/// Lists the available journals if none is specified.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -29,7 +29,7 @@ pub(crate) struct Args {
     /// Start at this position [default: the oldest entry]
     #[arg(long, value_name = "POSITION")]
     from: Option<u64>,
-    /// Maximum number of entries
+    /// Maximum number of entries to print
     #[arg(long, value_name = "COUNT", default_value_t = 100)]
     limit: u64,
     #[command(flatten)]

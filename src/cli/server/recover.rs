@@ -9,21 +9,23 @@ use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
-  Show stopped stages and the proposed remedies:
+  Show why processing stopped, and the proposed fixes:
   $ pd recover
 
-  Apply the remedies:
+  Apply the fixes:
   $ pd recover --apply";
 
-/// Diagnose and resume a stopped stage
+/// Diagnose and resume a stopped processing stage
 ///
-/// A stage stops when a journal differs from what the stage has read of it, as after restoring an older backup of one
-/// store. On PostgreSQL, all servers stop when a failover has lost entries; they may run during this command, and start
-/// again after it. Resuming may process some events twice or not at all; without --apply, nothing is changed.
+/// A stage stops when a journal no longer matches what the stage has already read, for example after one store is
+/// restored from an older backup. On PostgreSQL, all servers stop processing if a failover loses entries. You can leave
+/// them running during this command, and they resume afterward.
+///
+/// Resuming may cause some events to be processed twice or skipped. Nothing is changed without --apply.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Apply the proposed remedies
+    /// Apply the proposed fixes
     #[arg(long)]
     apply: bool,
     #[command(flatten)]
@@ -41,12 +43,12 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let findings = offline::recover(&installation, args.apply)?;
     session.out.list("finding", &findings, &COLUMNS, session.now())?;
     if findings.is_empty() {
-        session.out.note("nothing has stopped");
+        session.out.note("nothing to recover: processing has not stopped");
         return Ok(Exit::Ok);
     }
     if args.apply {
         return Ok(Exit::Ok);
     }
-    session.out.note("nothing was changed: `pd recover --apply` does it");
+    session.out.note("no changes were made; run `pd recover --apply` to apply the fixes");
     Ok(Exit::Failed)
 }

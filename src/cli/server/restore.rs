@@ -21,15 +21,16 @@ Examples:
 
 /// Restore a backup
 ///
-/// Notifications that were being sent when the backup was made are not sent again: their outcome counts as unknown.
+/// Notifications that were in flight when the backup was taken are not resent, and their outcome is recorded as
+/// unknown.
 ///
-/// A backup does not know which API tokens were revoked since. They are listed, and on a terminal pd asks whether to
-/// revoke them again. Without a terminal they are valid again, unless --revoke-tokens is given. If the existing data
-/// cannot be read, this applies to all tokens of the backup.
+/// Restoring can bring back API tokens that were revoked after the backup was taken. pd lists these tokens and, on a
+/// terminal, asks whether to revoke them again. Without a terminal, they become valid again unless you pass
+/// --revoke-tokens. If the existing data cannot be read, this applies to every token in the backup.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Directory that `pd backup` created, or its stream: a file, or `-`
+    /// Directory or tar file created by `pd backup`, or `-` for standard input
     #[arg(value_name = "DIR")]
     from: PathBuf,
     /// Replace existing data
@@ -38,7 +39,7 @@ pub(crate) struct Args {
     /// Revoke tokens that were, or may have been, revoked since the backup
     #[arg(long, conflicts_with = "keep_tokens")]
     revoke_tokens: bool,
-    /// Let those tokens become valid again
+    /// Allow tokens that were revoked since the backup to become valid again
     #[arg(long)]
     keep_tokens: bool,
     #[command(flatten)]
@@ -73,6 +74,16 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         |_| crate::incidents::view::backup_summary("restored", &summary),
         now,
     )?;
+    if let Ok(events @ 1..) = offline::buffered_events(&installation.data) {
+        let events = crate::incidents::view::count_of(usize::try_from(events).unwrap_or(usize::MAX), "event");
+        session
+            .out
+            .note(&format!("the outage buffer was kept: the server will replay its {events} when it starts"));
+    } else if installation.config.buffer.is_enabled {
+        session.out.note(
+            "keep the other servers' data directories: they will replay their outage buffers when they start",
+        );
+    }
     Ok(Exit::Ok)
 }
 
@@ -80,29 +91,55 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 fn confirm_revocation(session: &mut Session, tokens: &TokenChanges, args: &Args) -> anyhow::Result<bool> {
     let out = &mut session.out;
     if !tokens.removed.is_empty() {
-        out.note(&format!("tokens created since the backup are revoked: {}", token_names(&tokens.removed)));
+        out.note(&format!(
+            "tokens created since the backup will be revoked: {}",
+            token_names(&tokens.removed)
+        ));
+    }
+    if !tokens.returning_users.is_empty() {
+        let names = escape(&tokens.returning_users.join(", "));
+        out.warn(&format!(
+            "users deleted since the backup will be able to sign in again: {names}; run `pd user offboard` \
+             again"
+        ));
+    }
+    if !tokens.returning_feeds.is_empty() {
+        let ids: Vec<_> = tokens.returning_feeds.iter().map(ToString::to_string).collect();
+        out.warn(&format!(
+            "feeds deleted since the backup will work again: {}; remove them with `pd feed delete`",
+            ids.join(", ")
+        ));
     }
     if tokens.restored.is_empty() {
+        if args.revoke_tokens {
+            out.warn(
+                "no tokens to revoke, because every token in the backup is also in the current data; use \
+                 `pd key delete` instead",
+            );
+        }
         return Ok(false);
     }
     let which = if tokens.compared {
         "tokens that were revoked since the backup"
     } else {
-        "tokens of the backup, of which some may have been revoked since,"
+        "tokens in the backup, some of which may have been revoked since,"
     };
     let named = token_names(&tokens.restored);
     if args.revoke_tokens {
-        out.note(&format!("{which} are revoked when the server starts: {named}"));
+        out.note(&format!("{which} will be revoked: {named}"));
         return Ok(true);
     }
-    out.warn(&format!("{which} are valid again: {named}"));
+    out.warn(&format!("{which} will be valid again: {named}"));
     if args.keep_tokens {
         return Ok(false);
     }
     if out.can_prompt() {
         return out.confirm("Revoke them?");
     }
-    out.note("--revoke-tokens revokes them, --keep-tokens accepts them; `pd key delete` revokes one later");
+    out.note(
+        "revoke them with `pd key delete` or `pd session end`; --revoke-tokens cannot detect them after \
+         this restore",
+    );
     Ok(false)
 }
 

@@ -16,7 +16,7 @@ pub(crate) const SYSTEM_CONFIG: &str = "/etc/pd/pd.toml";
 
 const EXAMPLES: &str = "\
 Examples:
-  Try it, with all data in your home directory:
+  Try it out, storing all data in your home directory:
   $ pd serve
 
   On a server:
@@ -24,23 +24,23 @@ Examples:
 
 /// Run the server
 ///
-/// At its first start on an empty data directory it creates a user, a service, an escalation policy, and a context for
-/// this command line. SIGTERM lets it finish its current work; a second one ends it at once.
+/// On first start with an empty data directory, creates a user, a service, an escalation policy and a CLI context.
+/// SIGTERM triggers a graceful shutdown, and a second SIGTERM exits immediately.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
     #[command(flatten)]
     place: InstallationArgs,
-    /// Address to listen on, instead of the configured one
+    /// Address to listen on; overrides the configuration
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
-    /// Create the PostgreSQL tables if they are missing, as soon as the database is reachable
+    /// Create any missing PostgreSQL tables once the database is reachable
     #[arg(long)]
     init: bool,
-    /// Copy this key file into the data directory first, unless that would replace a working key
+    /// Copy this key file into the data directory on startup, unless it would replace a working key
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// Shift this process's clock, to test the effect of a wrong one
+    /// Offset this process's clock, to test the effect of clock skew
     #[arg(
         long,
         value_name = "MILLISECONDS",
@@ -54,7 +54,7 @@ pub(crate) struct Args {
     without_controls: bool,
 }
 
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub(crate) struct InstallationArgs {
     /// Server configuration file [default: /etc/pd/pd.toml, if it exists]
     #[arg(long, value_name = "FILE")]
@@ -65,6 +65,10 @@ pub(crate) struct InstallationArgs {
 }
 
 impl InstallationArgs {
+    pub(crate) fn names_config_file(&self) -> bool {
+        self.config.is_some()
+    }
+
     /// `--config`, or else the default file if it exists.
     pub(crate) fn config_file(&self) -> Option<PathBuf> {
         let system = || Some(PathBuf::from(SYSTEM_CONFIG)).filter(|path| path.exists());

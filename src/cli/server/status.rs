@@ -1,9 +1,10 @@
 //! `pd status`: the server's status.
 
+pub(crate) mod buffer;
 mod cluster;
 
-use pd_client::Request;
-use pd_wire::status::{IncidentCounts, Job, Load, Provider, Stage, Status};
+use pd_wire::endpoints;
+use pd_wire::status::{IncidentCounts, Job, Load, Provider, Stage, Status, Store};
 
 use crate::error::Exit;
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
@@ -17,17 +18,17 @@ Examples:
 
 /// Show server status
 ///
-/// Shows whether the server can page, how far its stages are, and what needs attention.
+/// Shows whether the server can send pages, the progress of each processing stage, and anything that needs attention.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Show background jobs instead: interval, progress and why they wait
+    /// Show background jobs instead, with their intervals and current status
     #[arg(long)]
     jobs: bool,
 }
 
 const JOB_COLUMNS: [Column<Job>; 8] = [
-    column("JOB", |job, _| Cell::new(&job.name)),
+    column("JOB", |job, at| Cell::new(if at.local { display_name(&job.name) } else { &job.name })),
     column("EVERY", |job, _| Cell::new(format_seconds(job.every_seconds))),
     column("ROUNDS", |job, _| Cell::new(job.rounds.to_string())),
     column("STEPS", |job, _| Cell::new(format!("{} of {}", job.round_steps, job.steps))),
@@ -37,14 +38,14 @@ const JOB_COLUMNS: [Column<Job>; 8] = [
     }),
     wide("RESTED", |job, _| Cell::new(format_seconds(job.rest_seconds))),
     column("NEXT ROUND", |job, at| {
-        Cell::new(job.next_round_at.as_ref().map_or("at work".to_owned(), |iso| at.show(iso)))
+        Cell::new(job.next_round_at.as_ref().map_or("running".to_owned(), |iso| at.show(iso)))
     }),
     shrinking("WAITS FOR", |job, _| waits_for(job)),
 ];
 
 fn waits_for(job: &Job) -> Cell {
     match (&job.failure, &job.waits_for) {
-        (Some(failure), _) => Cell::new(format!("its last round failed: {failure}")).tone(Tone::Bad),
+        (Some(failure), _) => Cell::new(format!("last run failed: {failure}")).tone(Tone::Bad),
         (None, Some(what)) => Cell::new(what).tone(Tone::Warning),
         (None, None) => Cell::default(),
     }
@@ -62,7 +63,7 @@ fn format_seconds(seconds: f64) -> String {
 /// Exits with 1 if the server is not ready, for scripts.
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let status = client.one::<Status>(&Request::get("/status")).await?;
+    let status = client.one(&endpoints::GET_STATUS.call()).await?;
     let now = session.now();
     if args.jobs {
         session.out.list("job", &status.process.jobs, &JOB_COLUMNS, now)?;
@@ -77,14 +78,15 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
     let process = &status.process;
     let ready = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
     let mut out = format!(
-        "{} at {place}: {ready}; pd {}, up since {}\n",
+        "{} at {place}: {ready}; pd {}, started {}\n",
         escape(&process.node),
         escape(&process.version),
-        moment.show(&process.started_at),
+        moment.phrase(&process.started_at),
     );
     for reason in &process.health.why_not {
         out += &format!("  {}\n", Tone::Bad.paint(&escape(reason)));
     }
+    out += &buffer::describe(process, moment);
     out += &format_line(status);
     let IncidentCounts { triggered, acknowledged, resolved, opened, .. } = status.incidents;
     out += &format!(
@@ -103,17 +105,21 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
             }
             Some(error) => Tone::Bad.paint(&escape(error)),
         };
-        let nodes = cluster::nodes_line(store);
-        out += &format!("store {} at {}: {state}{nodes}\n", escape(&store.name), escape(&store.url));
+        let nodes = cluster::nodes_line(store, !repeats_risk(store, &process.stores));
+        out += &format!(
+            "store {} at {}: {state}{nodes}\n",
+            escape(display_name(&store.name)),
+            escape(&store.url)
+        );
     }
-    for provider in &process.providers {
+    for provider in &status.providers() {
         out += &format!("{}\n", provider_line(provider));
     }
     for report in &status.processes {
         out += &cluster::process_lines(report, status, moment);
     }
     if let total @ 1.. = status.quarantine.total {
-        out += &format!("{}\n", Tone::Warning.paint(&format!("quarantined so far: {total}; the latest:")));
+        out += &format!("{}\n", Tone::Warning.paint(&format!("quarantined inputs: {total}; most recent:")));
     }
     for input in &status.quarantine.last {
         out +=
@@ -125,6 +131,22 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
     out
 }
 
+/// The name of a store, a job or a kind of work, without the internal terms that the API uses.
+pub(super) fn display_name(name: &str) -> &str {
+    match name {
+        "doors" => "intake",
+        "consuming" => "processing events",
+        other => other,
+    }
+}
+
+/// Whether an earlier store in the same database has the same risk, which is then reported only there.
+pub(super) fn repeats_risk(store: &Store, all: &[Store]) -> bool {
+    let first =
+        all.iter().find(|other| other.error.is_none() && other.url == store.url && other.risk == store.risk);
+    store.risk.is_some() && first.is_some_and(|first| first.name != store.name)
+}
+
 /// `provider twilio (sms): ok`
 fn provider_line(provider: &Provider) -> String {
     let state = match (&provider.problem, &provider.todo) {
@@ -132,6 +154,9 @@ fn provider_line(provider: &Provider) -> String {
         (Some(problem), None) => Tone::Warning.paint(&escape(problem)),
         (None, _) => "ok".to_owned(),
     };
+    if provider.name.eq_ignore_ascii_case(&provider.channel) {
+        return format!("provider {}: {state}", escape(&provider.name));
+    }
     format!("provider {} ({}): {state}", escape(&provider.name), escape(&provider.channel))
 }
 
@@ -153,10 +178,10 @@ pub(super) fn upgrade_advice(status: &Status) -> Option<String> {
         (Some(blocker), true) => Some(blocker),
         (Some(blocker), false) => Some(format!("outdated servers have stopped paging; {blocker}")),
         (None, true) if status.process.shares_store() => {
-            Some(format!("run `pd store upgrade` to enable format {target}"))
+            Some(format!("run `pd store upgrade` to enable storage format {target}"))
         }
         (None, true) => Some(format!(
-            "the server enables format {target} after a successful backup; `pd store upgrade` skips that backup"
+            "storage format {target} will be enabled after a successful backup; run `pd store upgrade` to skip the backup"
         )),
         (None, false) => None,
     }
@@ -166,18 +191,18 @@ pub(super) fn upgrade_advice(status: &Status) -> Option<String> {
 fn load_line(load: &Load) -> String {
     let mut said = Vec::new();
     if load.waiting > 0 {
-        said.push(format!("{} of {} events wait to be stored", load.waiting, load.waiting_max));
+        said.push(format!("{} of {} events waiting to be stored", load.waiting, load.waiting_max));
     }
     // A few are always being processed.
     if load.undone * 4 > load.undone_max {
         let (undone, most) = (load.undone, load.undone_max);
-        said.push(format!("{undone} of {most} accepted events are not processed yet"));
+        said.push(format!("{undone} of {most} accepted events not yet processed"));
     }
     if load.refused > 0 {
-        said.push(format!("{} events refused so far", load.refused));
+        said.push(format!("{} events rejected so far", load.refused));
     }
     if load.dropped > 0 {
-        said.push(format!("{} events abandoned by their senders", load.dropped));
+        said.push(format!("{} events dropped after client timeouts", load.dropped));
     }
     if let pressure @ ("busy" | "overloaded") = load.pressure.as_str() {
         said.insert(0, pressure.to_owned());
@@ -190,13 +215,13 @@ fn stage_line(stage: &Stage) -> String {
     if let Some(reason) = &stage.stopped {
         return format!("stage {name}: {}", Tone::Bad.paint(&format!("stopped: {}", escape(reason))));
     }
-    let role = if stage.working { "working" } else { "following" };
+    let role = if stage.working { "active" } else { "standby" };
     let oldest = stage.oldest_undone_seconds;
     let waiting = stage.backlog;
     let backlog = if oldest > 0.0 {
-        format!("oldest work {oldest:.1}s old, {waiting} waiting")
+        format!("{waiting} pending, oldest {oldest:.1}s")
     } else {
-        "all done".to_owned()
+        "up to date".to_owned()
     };
-    format!("stage {name}: {role} at {}, {backlog}", stage.position)
+    format!("stage {name}: {role} at position {}, {backlog}", stage.position)
 }

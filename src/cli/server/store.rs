@@ -70,7 +70,7 @@ impl std::str::FromStr for StoreLocation {
         match text.parse() {
             Ok(url) => Ok(Self::Url(url)),
             Err(_) if text.ends_with(".toml") => Ok(Self::File(PathBuf::from(text))),
-            Err(expected) => Err(format!("{expected}, or a configuration file that ends in .toml")),
+            Err(expected) => Err(format!("{expected}, or a .toml configuration file")),
         }
     }
 }
@@ -81,8 +81,8 @@ impl StoreLocation {
             Self::Url(url) => stores(place, Some(url)),
             Self::File(path) if path.is_file() => Ok(Config::load(&path)?.store),
             Self::File(path) => {
-                let message = format!("there is no file {}", path.display());
-                Err(CliError::usage(message, "name a store's address, or a configuration file").into())
+                let message = format!("file {} not found", path.display());
+                Err(CliError::usage(message, "specify a store URL or a configuration file").into())
             }
         }
     }

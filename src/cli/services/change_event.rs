@@ -1,10 +1,11 @@
 //! `pd change`: change events, which incidents that follow them show in their timelines.
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_client::{Request, events};
+use pd_wire::endpoints;
 use pd_wire::rest::change_event::ChangeEvent;
-use serde_json::{Value, json};
+use pd_wire::rest::change_event::{ChangePayload, NewChangeEvent, NewChangeLink};
+use serde_json::Value;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
@@ -15,7 +16,7 @@ use crate::session::Session;
 
 /// Record and list deployments and other changes
 ///
-/// A change pages nobody. Incidents of its service that open within a day show it in their timelines.
+/// Changes do not page anyone. They appear in the timeline of any incident that opens on the same service within a day.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -25,15 +26,22 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     Add(Add),
-    /// List changes, the latest first
+    /// List changes, newest first
     #[command(after_long_help = "Examples:\n  $ pd change list --service shop")]
     List {
-        /// Only those of this service
+        /// Filter by service
         #[arg(long, value_name = "SERVICE")]
         service: Option<String>,
         /// Maximum number of changes
         #[arg(long, default_value_t = 30)]
         limit: usize,
+    },
+    /// Show a change
+    #[command(after_long_help = "Examples:\n  $ pd change show Q1A2B3C4D5E6F7")]
+    Show {
+        /// Change ID, as printed by `pd change list -q`
+        #[arg(value_name = "ID")]
+        id: String,
     },
 }
 
@@ -43,18 +51,19 @@ enum Command {
     after_long_help = "Examples:\n  $ pd change add 'deployed 2.4.1' --service shop --link https://ci.example.com/7"
 )]
 struct Add {
-    /// What was changed, in one line
-    summary: String,
-    /// Service by name or id, instead of a routing key
+    /// One-line summary of the change
+    #[arg(value_name = "SUMMARY", required = true)]
+    summary: Vec<String>,
+    /// Service name or ID, instead of a routing key
     #[arg(long, value_name = "SERVICE", conflicts_with = "routing_key")]
     service: Option<String>,
-    /// Routing key, instead of the context's
+    /// Routing key to use instead of the context's
     #[arg(long, value_name = "KEY")]
     routing_key: Option<String>,
-    /// Where it was changed
+    /// Where the change was made
     #[arg(long)]
     source: Option<String>,
-    /// Page with the details
+    /// Link to more details
     #[arg(long, value_name = "URL")]
     link: Vec<String>,
     #[command(flatten)]
@@ -73,14 +82,20 @@ const COLUMNS: [Column<ChangeEvent>; 5] = [
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let (service, limit) = match args.command {
         Command::Add(args) => return add(session, args).await,
+        Command::Show { id } => {
+            let change = session.client().await?.one(&endpoints::GET_CHANGE_EVENT.call_at(&id)).await?;
+            return session.show_row(KIND, &change, &COLUMNS);
+        }
         Command::List { service, limit } => (service, limit),
     };
     let client = session.client().await?;
-    let path = match service {
-        Some(name) => format!("/services/{}/change_events", lookup::id(&client, Kind::Service, &name).await?),
-        None => "/change_events".to_owned(),
+    let request = match service {
+        Some(name) => {
+            endpoints::LIST_SERVICE_CHANGE_EVENTS.call_at(&lookup::id(&client, Kind::Service, &name).await?)
+        }
+        None => endpoints::LIST_CHANGE_EVENTS.call(),
     };
-    let found = client.list::<ChangeEvent>(&Request::get(path), limit).await?;
+    let found = client.list(&request, limit).await?;
     session.list(KIND, &found.items, &COLUMNS, "no changes")
 }
 
@@ -95,23 +110,20 @@ async fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
             .or_else(|| client.target().routing_key.as_ref().map(|key| key.reveal().to_owned())),
     };
     let key = key.ok_or_else(|| {
-        CliError::usage("no routing key is set", "give --routing-key; managers can give --service instead")
+        CliError::usage("no routing key is set", "pass --routing-key, or --service if you are a manager")
     })?;
-    let links: Value = args.link.iter().map(|url| json!({"href": url})).collect();
-    let mut event = json!({"payload": {"summary": args.summary, "source": args.source}, "links": links});
+    let summary = args.summary.join(" ");
+    let links = args.link.into_iter().map(|href| NewChangeLink { href, text: None }).collect();
+    let payload = ChangePayload { summary: summary.clone(), source: args.source, ..ChangePayload::default() };
+    let event = NewChangeEvent { routing_key: None, payload, links };
     if let Some(exit) =
-        args.dry.report(session, KIND, &event, &format!("record: {}", escape(&args.summary)))?
+        args.dry.report(session, KIND, &event, &format!("record change: {}", escape(&summary)))?
     {
         return Ok(exit);
     }
-    event["routing_key"] = key.into();
-    let request = Request {
-        repeatable: true,
-        event_id: Some(session.fresh_key()),
-        with_token: false,
-        ..Request::command(Method::POST, "/v2/change/enqueue", event)
-    };
+    let call = endpoints::SEND_CHANGE_EVENT.send(NewChangeEvent { routing_key: Some(key), ..event });
+    let request = Request { repeatable: true, event_id: Some(session.fresh_key()), ..Request::from(&call) };
     let (answer, now) = (client.send(&request).await?.json::<Value>()?, session.now());
-    session.out.object(KIND, &answer, |_| format!("recorded: {}", escape(&args.summary)), now)?;
+    session.out.object(KIND, &answer, |_| format!("recorded change: {}", escape(&summary)), now)?;
     Ok(Exit::Ok)
 }

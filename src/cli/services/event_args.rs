@@ -15,19 +15,19 @@ pub(crate) struct EventArgs {
     /// Severity
     #[arg(short, long, value_name = "SEVERITY", default_value = "error", ignore_case = true, value_parser = ["critical", "error", "warning", "info"])]
     severity: String,
-    /// Affected host or system [default: the name of this machine]
+    /// Affected host or system [default: this machine's hostname]
     #[arg(long, value_name = "NAME", value_parser = any_text())]
     source: Option<String>,
-    /// Affected part of the source
+    /// Affected component of the source
     #[arg(long, value_name = "NAME", value_parser = any_text())]
     component: Option<String>,
     /// Group that the source belongs to
     #[arg(long, value_name = "NAME", value_parser = any_text())]
     group: Option<String>,
-    /// Kind of problem
+    /// Class or type of the problem
     #[arg(long, value_name = "NAME", value_parser = any_text())]
     class: Option<String>,
-    /// Details: KEY=VALUE, or a JSON object; may be given several times
+    /// Custom details, as KEY=VALUE or a JSON object (repeatable)
     #[arg(short, long, value_name = "DETAILS", value_parser = any_details())]
     details: Vec<Map<String, Value>>,
 }

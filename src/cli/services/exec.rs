@@ -32,23 +32,24 @@ const NOT_RUN: u8 = 126;
 /// Time between SIGTERM and SIGKILL for a command that has reached its limit.
 const KILL_DELAY: Duration = Duration::from_secs(10);
 
-/// Run a command and report it to a heartbeat
+/// Run a command and report the result to a heartbeat
 ///
-/// The command gets the streams and signals of `pd`, and `pd` exits with its exit code (128 and the signal's number if
-/// a signal ended it). Pings are queued on this machine while the server is unreachable.
+/// The command inherits standard input, output and error, and signals are forwarded to it. `pd` exits with the
+/// command's exit code, or 128 plus the signal number if it was killed by a signal. Pings are queued locally while the
+/// server is unreachable.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Key of the heartbeat, as shown by `pd heartbeat list -o wide`
+    /// Heartbeat key, as shown by `pd heartbeat list -o wide`
     #[arg(long, value_name = "KEY", value_parser = key, env = "PD_HEARTBEAT", hide_env_values = true)]
     heartbeat: String,
-    /// Stop the command after this time: SIGTERM, ten seconds later SIGKILL
+    /// Stop the command after this long (SIGTERM, then SIGKILL after 10 seconds)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     limit: Option<Duration>,
     /// Do not queue pings while the server is unreachable
     #[arg(long)]
     no_spool: bool,
-    /// Queue pings, but start no background process that sends them [env: PD_NO_BACKGROUND]
+    /// Queue pings without starting a background process to send them [env: PD_NO_BACKGROUND]
     #[arg(long, conflicts_with = "no_spool")]
     no_background: bool,
     /// Command and its arguments
@@ -61,14 +62,16 @@ fn key(text: &str) -> Result<String, String> {
     if fine {
         Ok(text.to_owned())
     } else {
-        Err("expected the 32 letters and digits of a heartbeat's key".to_owned())
+        Err("expected a heartbeat key (32 letters and digits)".to_owned())
     }
 }
 
 /// Ctrl-C is left to the command.
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?;
     runtime.block_on(run_within(session, args))
 }
 
@@ -93,12 +96,12 @@ async fn run_within(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     // The command does not wait for the server.
     let (ended, ()) =
         tokio::join!(wait_for_child(&mut child, args.limit, &*clock), send_ping(session, &args, begin));
-    let (status, late) = ended.context("cannot wait for the command")?;
+    let (status, late) = ended.context("failed to wait for the child process")?;
     let code = code(status);
     let at = session.now();
     let took = at.since(started).as_secs();
-    let why = if late { "it exceeded its limit and was stopped" } else { "it ended" };
-    let detail = format!("{shown}: {why} with status {code} after {took} s");
+    let why = if late { "timed out and was stopped" } else { "exited" };
+    let detail = format!("{shown}: {why} with status {code} after {took}s");
     send_ping(session, &args, ping(&args.heartbeat, "exit", Some(code), at, &detail)).await;
     Ok(Exit::Child(code))
 }

@@ -2,13 +2,12 @@
 
 use std::path::PathBuf;
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_wire::configuration::Configuration;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::forward::{Forward, ForwardSettings};
 use pd_wire::rest::service::Service;
-use serde_json::json;
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
@@ -16,7 +15,7 @@ use crate::edit;
 use crate::error::Exit;
 use crate::input::file_or_stdin;
 use crate::lookup;
-use crate::object::{NamePart, Object, Removal, takes, with_field};
+use crate::object::{Name, NamePart, Object, Removal, takes, with_field};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -28,7 +27,8 @@ Examples:
 
 /// Forward alerts to another system
 ///
-/// While you move, both systems get each alert, and what is acknowledged or resolved here is so there.
+/// During a migration, both systems receive every alert. Acknowledging or resolving an incident here does the same in
+/// the other system.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -38,12 +38,16 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     Create(Create),
-    /// List forwards, with their backlogs and problems
+    /// List forwarding destinations with their backlogs and errors
     #[command(after_long_help = "Examples:\n  $ pd forward list")]
     List(NamePart),
+    /// Show a forward with its backlog and last error
+    #[command(after_long_help = "Examples:\n  $ pd forward show shop-pagerduty")]
+    #[command(mut_arg("name", takes(Kind::Forward)))]
+    Show(Name),
     #[command(flatten)]
     Change(Box<edit::Command<edit::services::Forward>>),
-    /// Delete a forward, and the events that wait for it
+    /// Delete a forward and its queued events
     #[command(
         after_long_help = "Examples:\n  $ pd forward delete shop-pagerduty",
         mut_arg("name", takes(Kind::Forward))
@@ -51,20 +55,20 @@ enum Command {
     Delete(Removal),
 }
 
-/// Forward the alerts of a service from now on
+/// Start forwarding a service's alerts
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
-    /// Service, by name or id
+    /// Service name or ID
     #[arg(value_name = "SERVICE")]
     service: String,
-    /// Receiver; `url` gets PagerDuty's Events v2
+    /// Destination type; `url` receives events in PagerDuty Events API v2 format
     #[arg(value_parser = ["pagerduty", "opsgenie", "alertmanager", "url"], ignore_case = true)]
     to: String,
-    /// Its URL [default for PagerDuty and Opsgenie: their region US]
+    /// Destination URL [default for PagerDuty and Opsgenie: the US region]
     #[arg(value_name = "URL", required_if_eq_any = [("to", "alertmanager"), ("to", "url")])]
     address: Option<String>,
-    /// File with the key of an integration there, or a bearer token; `-` reads standard input
+    /// File containing the destination's integration key or a bearer token; `-` reads standard input
     #[arg(long, value_name = "FILE", required_if_eq_any = [("to", "pagerduty"), ("to", "opsgenie")])]
     key_file: Option<PathBuf>,
     /// Name [default: SERVICE-TO]
@@ -92,10 +96,11 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match args.command {
         Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
+        Command::Show(args) => FORWARDS.show_columns(session, &args).await,
         Command::List(args) => FORWARDS.list(session, args).await,
         Command::Delete(args) => {
             let what =
-                |it: &Forward| format!("the forward {}; events that wait: {}", escape(&it.name), it.waiting);
+                |it: &Forward| format!("the forward {} (queued events: {})", escape(&it.name), it.waiting);
             let Some(gone) = FORWARDS.remove(session, &args, |it| format!("delete {}", what(it))).await?
             else {
                 return Ok(Exit::Ok);
@@ -116,10 +121,8 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         apply::print_lines(session, &Configuration { forwards: Some(vec![new]), ..Default::default() })?;
         return Ok(exit);
     }
-    let made = client
-        .submit::<Forward>(Method::POST, "/forwards", json!(One(ForwardSettings { key, ..new })))
-        .await?;
+    let made = client.submit(endpoints::CREATE_FORWARD.send(One(ForwardSettings { key, ..new }))).await?;
     FORWARDS.print(session, &made, |_| {
-        format!("created {}; `pd forward list` shows what it sends", escape(&name))
+        format!("created {}; run `pd forward list` to check delivery", escape(&made.name))
     })
 }

@@ -2,20 +2,18 @@
 
 use std::time::Duration;
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::Request;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::heartbeat::{Heartbeat, HeartbeatUpdate};
 use pd_wire::rest::reference::ReferenceInput;
-use serde_json::json;
+use pd_wire::{endpoints, param};
 
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::time_cell;
 use crate::lookup;
-use crate::object::{Object, Removal, takes};
+use crate::object::{Name, Object, Removal, takes};
 use crate::output::{Cell, Column, Fit, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::time_args::{ZoneArgs, length};
@@ -26,10 +24,10 @@ Examples:
   $ pd heartbeat create collector --service monitoring --period 1m -q
   $ pd heartbeat create export --service shop --cron '0 6-23 * * *' --zone Europe/Berlin
 
-In a crontab; the command's streams and exit code stay as they are:
+In a crontab (the command's output and exit code are passed through):
   0 3 * * *  pd exec --heartbeat KEY -- /usr/local/bin/backup
 Or without `pd`:  curl -fsS -m 10 --retry 5 https://pd.example.com/heartbeat/KEY
-  /start when it begins, /fail when it fails, /STATUS with its exit status; a body is kept as detail.";
+  Append /start when the job starts, /fail if it fails, or /STATUS for its exit code. A request body is stored as details.";
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
@@ -38,7 +36,7 @@ Examples:
 
 /// Manage heartbeats
 ///
-/// A heartbeat opens an incident when an expected ping is missing.
+/// A heartbeat opens an incident when an expected ping is missed.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -47,42 +45,42 @@ pub(crate) struct Args {
 
 /// Create a heartbeat
 ///
-/// It starts with its first ping. When a ping is missing, an incident opens on the service; the next ping resolves it.
-/// After an outage of the server itself, each heartbeat gets its period and grace once more.
+/// Monitoring starts with the first ping. A missed ping opens an incident on the service, and the next ping resolves
+/// it. If pd was down when a ping was due, the deadline is extended.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
     /// Name of the heartbeat
     #[arg(value_name = "NAME")]
     name: String,
-    /// Service of its incidents, by name or id
+    /// Service to open incidents on, by name or ID
     #[arg(long, value_name = "SERVICE")]
     service: String,
-    /// Time between two pings
+    /// Expected interval between pings
     #[arg(long, value_name = "DURATION", value_parser = length, required_unless_present = "cron", conflicts_with_all = ["cron", "zone"])]
     period: Option<Duration>,
-    /// When its job runs, as in a crontab, instead of a period
+    /// Cron expression for the job's schedule, instead of a period
     #[arg(long, value_name = "EXPRESSION")]
     cron: Option<String>,
     #[command(flatten)]
     zone: ZoneArgs,
-    /// How late a ping may be [default: a tenth of the period, at least a minute; with --cron 5 minutes]
+    /// Grace period for late pings [default: 10% of the period, at least 1m; 5m with --cron]
     #[arg(long, value_name = "DURATION", value_parser = length)]
     grace: Option<Duration>,
-    /// Maximum time between `start` and the end [default: unlimited]
+    /// Maximum duration of a run, from the `start` ping [default: unlimited]
     #[arg(long, value_name = "DURATION", value_parser = length)]
     max_runtime: Option<Duration>,
     #[command(flatten)]
     dry: DryRun,
 }
 
-/// List heartbeats by name
+/// List heartbeats, sorted by name
 #[derive(Debug, clap::Args)]
 #[command(
     after_long_help = "Examples:\n  $ pd heartbeat list\n  $ pd heartbeat list --service database -o wide"
 )]
 struct List {
-    /// Only of this service, by name or id
+    /// Filter by service name or ID
     #[arg(long, value_name = "SERVICE")]
     service: Option<String>,
 }
@@ -91,6 +89,10 @@ struct List {
 enum Command {
     Create(Create),
     List(List),
+    /// Show a heartbeat with its status and ping URL
+    #[command(after_long_help = "Examples:\n  $ pd heartbeat show backup")]
+    #[command(mut_arg("name", takes(Kind::Heartbeat)))]
+    Show(Name),
     #[command(flatten)]
     Change(Box<edit::Command<edit::services::Heartbeat>>),
     /// Delete a heartbeat and resolve its incident
@@ -129,6 +131,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match args.command {
         Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
+        Command::Show(args) => HEARTBEATS.show_columns(session, &args).await,
         Command::List(args) => list(session, args).await,
         Command::Delete(args) => delete(session, &args).await,
     }
@@ -155,11 +158,11 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if let Some(exit) = args.dry.report(session, "heartbeat", &new, &what)? {
         return Ok(exit);
     }
-    let made = client.submit::<Heartbeat>(Method::POST, "/heartbeats", json!(One(new))).await?;
+    let made = client.submit(endpoints::CREATE_HEARTBEAT.send(One(new))).await?;
     HEARTBEATS.print(session, &made, |_| escape(&made.url))?;
     if session.out.is_text() && !session.out.is_quiet() {
         session.out.note(&format!(
-            "it starts with its first ping: `pd exec --heartbeat {} -- COMMAND`",
+            "monitoring starts with the first ping: `pd exec --heartbeat {} -- COMMAND`",
             escape(&made.key)
         ));
     }
@@ -168,9 +171,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
 
 async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let mut request = Request::get("/heartbeats");
+    let mut request = endpoints::LIST_HEARTBEATS.call();
     if let Some(service) = &args.service {
-        request = request.with("service_ids[]", lookup::id(&client, Kind::Service, service).await?);
+        request = request.with(param::SERVICE_IDS, lookup::id(&client, Kind::Service, service).await?);
     }
     HEARTBEATS.print_list(session, &client, &request).await
 }
@@ -179,11 +182,11 @@ async fn delete(session: &mut Session, args: &Removal) -> anyhow::Result<Exit> {
     // Its open incident is resolved, too.
     let is_ill = |it: &Heartbeat| matches!(it.status.as_str(), "missed" | "failed");
     let what = |it: &Heartbeat| {
-        let resolved = if is_ill(it) { ", and resolve its incident" } else { "" };
+        let resolved = if is_ill(it) { " and resolve its incident" } else { "" };
         format!("delete the heartbeat {}{resolved}", escape(&it.name))
     };
     if let Some(gone) = HEARTBEATS.remove(session, args, what).await? {
-        let resolved = if is_ill(&gone) { "; its incident is resolved" } else { "" };
+        let resolved = if is_ill(&gone) { " and resolved its incident" } else { "" };
         session.out.note(&format!("deleted {}{resolved}", escape(&gone.name)));
     }
     Ok(Exit::Ok)

@@ -3,17 +3,15 @@
 use std::io::BufRead as _;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use http::Method;
-use pd_client::Request;
 use pd_senders::mail::Collector;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::integration::IncomingMail;
-use serde_json::json;
 
 use crate::error::Exit;
 use crate::session::Session;
 
-/// Take in mail from a mail server
+/// Receive email from a mail server
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -25,16 +23,17 @@ enum Command {
     Mail(Mail),
 }
 
-/// Pass a mail from standard input to its integration
+/// Deliver an email from standard input to its integration
 ///
-/// Exits with 0 once it is stored, 65 if it is refused for good, and 75 if the mail server should try again.
+/// Exits with code 0 once the email is stored, 65 if it is permanently rejected, and 75 if the mail server should
+/// retry.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ cat message | pd ingest mail --to db@pd.example.com")]
 struct Mail {
-    /// Recipient, instead of those in the mail's head
+    /// Recipient address, instead of the recipients in the email headers
     #[arg(long, value_name = "ADDRESS")]
     to: Vec<String>,
-    /// Sender of the envelope; empty for a bounce
+    /// Envelope sender; empty for a bounce
     #[arg(long, value_name = "ADDRESS")]
     sender: Option<String>,
 }
@@ -57,7 +56,7 @@ async fn send(session: &mut Session, args: Mail) -> anyhow::Result<()> {
     }
     let mail =
         IncomingMail { from: args.sender, to: args.to, message: BASE64_STANDARD.encode(kept.finish()) };
-    let request = Request::command(Method::POST, "/mails", json!(One(mail)));
-    session.client_for_events()?.send(&request).await?;
+    let request = endpoints::SEND_EMAIL.send(One(mail));
+    session.client_for_events()?.call(&request).await?;
     Ok(())
 }

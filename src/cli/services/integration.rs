@@ -6,13 +6,15 @@ mod watch;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use http::Method;
 use pd_base::encoding::shell_quote;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::Kind;
 use pd_client::names::{self, NameMatch};
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::endpoints;
+use pd_wire::param;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::integration::{Instructions, Integration, IntegrationUpdate, KeyReplacement};
 use pd_wire::rest::service::Service;
@@ -42,7 +44,7 @@ Examples:
   If the key has leaked:
   $ pd integration rotate-key shop alertmanager --overlap none";
 
-/// Connect monitoring and other senders
+/// Connect monitoring tools and other alert sources
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -55,14 +57,14 @@ enum Command {
     /// List integrations
     #[command(after_long_help = "Examples:\n  $ pd integration list shop")]
     List {
-        /// Only those of this service
+        /// Filter by service
         #[arg(value_name = "SERVICE")]
         service: Option<String>,
     },
-    /// Show what to enter in an integration's sender
+    /// Show an integration's setup instructions
     #[command(after_long_help = "Examples:\n  $ pd integration show shop alertmanager")]
     Show(Named),
-    /// Change an integration
+    /// Update an integration
     #[command(after_long_help = "Examples:\n  $ pd integration set shop sentry --secret-file secret.txt")]
     Set {
         #[command(flatten)]
@@ -70,15 +72,15 @@ enum Command {
         #[command(flatten)]
         fields: Fields,
     },
-    /// Replace an integration's key
+    /// Rotate an integration's key
     ///
-    /// The old key works for the time of the overlap, so that senders can be changed one by one. Open alerts stay the same
-    /// under both keys.
+    /// The old key keeps working during the overlap period, so you can update alert sources one at a time. Both keys
+    /// refer to the same open alerts.
     #[command(after_long_help = ROTATE_EXAMPLES)]
     RotateKey {
         #[command(flatten)]
         named: Named,
-        /// How long the old key still works, or `none`
+        /// How long the old key remains valid, or `none`
         #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = overlap)]
         overlap: Duration,
         #[command(flatten)]
@@ -99,17 +101,17 @@ enum Command {
     Watch(watch::Args),
 }
 
-/// Add an integration, and show what to enter in its sender
+/// Add an integration and show its setup instructions
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = ADD_EXAMPLES)]
 struct Add {
-    /// Service by name or id
+    /// Service name or ID
     #[arg(value_name = "SERVICE")]
     service: String,
-    /// What sends to it
+    /// Type of alert source
     #[arg(value_parser = KindParser)]
     kind: IntegrationKind,
-    /// Key that the sender has already, instead of a new one
+    /// Use an existing key instead of generating one
     #[arg(long)]
     key: Option<String>,
     #[command(flatten)]
@@ -139,28 +141,28 @@ impl clap::builder::TypedValueParser for KindParser {
 
 #[derive(Debug, clap::Args)]
 struct Named {
-    /// Service by name or id
+    /// Service name or ID
     #[arg(value_name = "SERVICE")]
     service: String,
-    /// Integration by name or id
+    /// Integration name or ID
     integration: String,
 }
 
 #[derive(Debug, clap::Args)]
 struct Fields {
-    /// Name in timelines
+    /// Name shown in timelines
     #[arg(long)]
     name: Option<String>,
-    /// Address for mail
+    /// Inbound email address
     #[arg(long)]
     address: Option<String>,
-    /// TOML file with templates, or with rules for mail
+    /// TOML file with templates or email rules
     #[arg(long, value_name = "FILE")]
     settings: Option<PathBuf>,
-    /// File with the secret that the sender signs with
+    /// File containing the secret used to sign requests
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
-    /// Accept requests without a signature again
+    /// Remove the secret and accept unsigned requests
     #[arg(long, conflicts_with = "secret_file")]
     no_secret: bool,
     #[command(flatten)]
@@ -182,21 +184,33 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Watch(args) => watch::run(session, args).await,
         Command::Add(Add { service, kind, key, fields }) => {
             let client = session.client().await?;
-            let path =
-                format!("/services/{}/integrations", lookup::id(&client, Kind::Service, &service).await?);
+            let service = lookup::id(&client, Kind::Service, &service).await?;
             let mut new =
                 IntegrationUpdate { kind: Some(kind.type_name().to_owned()), key, ..fields.read()? };
             new.name.get_or_insert_with(|| kind.name().to_owned());
-            save(session, &client, (Method::POST, &path), new, fields.dry).await
+            save(
+                session,
+                &client,
+                |new| endpoints::CREATE_INTEGRATION.send_to(&service, new),
+                new,
+                fields.dry,
+            )
+            .await
         }
         Command::Set { named, fields } => {
             let client = session.client().await?;
-            let path = path_of(&*find(&client, &named).await?);
-            save(session, &client, (Method::PUT, &path), fields.read()?, fields.dry).await
+            let old = find(&client, &named).await?;
+            let call = |update| endpoints::UPDATE_INTEGRATION.send_to(ids_of(&old), update);
+            save(session, &client, call, fields.read()?, fields.dry).await
         }
         Command::List { service } => {
             let found = all(&session.client().await?, service.as_deref()).await?;
-            session.list(KIND, &found, &COLUMNS, "no integrations; `pd integration add` connects a sender")
+            session.list(
+                KIND,
+                &found,
+                &COLUMNS,
+                "no integrations; run `pd integration add` to connect an alert source",
+            )
         }
         Command::Show(named) => {
             let client = session.client().await?;
@@ -214,8 +228,8 @@ impl Fields {
         let secret = self.secret_file.as_deref().map(file_or_stdin).transpose()?;
         if secret.as_ref().is_some_and(|it| it.trim().is_empty()) {
             anyhow::bail!(CliError::usage(
-                "the secret's file is empty",
-                "write the secret into it, or give --no-secret"
+                "the secret file is empty",
+                "add the secret to the file, or pass --no-secret"
             ));
         }
         let secret = secret.or_else(|| self.no_secret.then(String::new));
@@ -224,8 +238,12 @@ impl Fields {
 }
 
 fn read_settings(path: &Path) -> anyhow::Result<Settings> {
-    let invalid =
-        |error| CliError::usage(format!("{}: {error}", path.display()), "docs/senders.md has examples");
+    let invalid = |error| {
+        CliError::usage(
+            format!("{}: {error}", path.display()),
+            "see docs/guides/integrations/webhooks.md for examples",
+        )
+    };
     Ok(toml::from_str(&file_or_stdin(path)?).map_err(invalid)?)
 }
 
@@ -233,22 +251,21 @@ fn kind_of(it: &Integration) -> IntegrationKind {
     IntegrationKind::of_type(&it.head.kind)
 }
 
-fn path_of(it: &Integration) -> String {
-    format!("/services/{}/integrations/{}", &it.service.id, &it.head.id)
+fn ids_of(integration: &Integration) -> (&str, &str) {
+    (&integration.service.id, &integration.head.id)
 }
 
 fn title(it: &Integration) -> String {
-    escape(&format!("{} of {}", &it.name, it.service.name()))
+    escape(&format!("{} on {}", &it.name, it.service.name()))
 }
 
 async fn all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed<Integration>>> {
-    let request = |path| Request::get(path).with("include[]", "integrations");
     let services: Vec<Typed<Service>> = match service {
         Some(name) => {
             let id = lookup::id(client, Kind::Service, name).await?;
-            vec![client.one(&request(format!("/services/{id}"))).await?]
+            vec![client.one(&endpoints::GET_SERVICE.call_at(&id).with(param::INCLUDE, "integrations")).await?]
         }
-        None => client.all(&request("/services".to_owned())).await?,
+        None => client.all(&endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations")).await?,
     };
     Ok(services.iter().map(Typed::embedded).collect::<Result<Vec<_>, _>>()?.concat())
 }
@@ -256,14 +273,14 @@ async fn all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed
 async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integration>> {
     let (all, name) = (all(client, Some(&named.service)).await?, escape(&named.integration));
     let hint =
-        format!("`pd integration list {}` shows their names and ids", escape(&shell_quote(&named.service)));
+        format!("run `pd integration list {}` to see names and IDs", escape(&shell_quote(&named.service)));
     match names::find(&all, &named.integration) {
         NameMatch::Exact(it) => Ok(it.clone()),
         NameMatch::Ambiguous(_) => {
             Err(CliError::usage(format!("several integrations match `{name}`"), hint).into())
         }
         NameMatch::Partial(_) | NameMatch::NoMatch => {
-            Err(CliError::not_found(format!("the service has no integration `{name}`"), hint).into())
+            Err(CliError::not_found(format!("integration `{name}` not found on this service"), hint).into())
         }
     }
 }
@@ -271,7 +288,7 @@ async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integratio
 async fn save(
     session: &mut Session,
     client: &Client,
-    (method, path): (Method, &str),
+    call: impl FnOnce(One<IntegrationUpdate>) -> Call<One<Integration>>,
     update: IntegrationUpdate,
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
@@ -284,16 +301,18 @@ async fn save(
     )? {
         return Ok(exit);
     }
-    let saved = client.submit(method, path, json!(One(update))).await?;
+    let saved = client.submit(call(One(update))).await?;
     show(session, client, saved).await
 }
 
 async fn show(session: &mut Session, client: &Client, it: Typed<Integration>) -> anyhow::Result<Exit> {
-    let request = Request::get(format!("{}/instructions", path_of(&it)));
+    let request = endpoints::GET_INSTRUCTIONS.call_at(ids_of(&it));
     let instructions = client.one::<Instructions>(&request).await?;
     let signing = match (kind_of(&it).can_sign(), it.signed) {
         (false, _) => String::new(),
-        (true, true) => "Only signed requests are accepted: the sender needs the same secret.\n".to_owned(),
+        (true, true) => {
+            "Only signed requests are accepted. Configure the same secret in the alert source.\n".to_owned()
+        }
         (true, false) => {
             let [service, name] = [it.service.name(), &it.name].map(|name| escape(&shell_quote(name)));
             format!(
@@ -301,12 +320,14 @@ async fn show(session: &mut Session, client: &Client, it: Typed<Integration>) ->
             )
         }
     };
-    let overlap =
-        it.former_key_until.as_ref().map(|until| format!("Its former key works until {}.\n", escape(until)));
+    let overlap = it
+        .former_key_until
+        .as_ref()
+        .map(|until| format!("The previous key is valid until {}.\n", escape(until)));
     let overlap = overlap.unwrap_or_default();
     let (steps, now) = (escape_lines(&instructions.text), session.now());
     let said = format!(
-        "Integration {}\n\n{steps}\n\n{overlap}{signing}To see what comes in: pd integration watch",
+        "Integration {}\n\n{steps}\n\n{overlap}{signing}To watch incoming events: pd integration watch",
         title(&it)
     );
     session.out.object(KIND, &with_field(&it, "instructions", &instructions.text), |_| said, now)?;
@@ -328,13 +349,13 @@ async fn rotate_key(
 ) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let old = find(&client, named).await?;
-    if let Some(exit) = dry.report(session, KIND, &old, &format!("replace the key of {}", title(&old)))? {
+    if let Some(exit) = dry.report(session, KIND, &old, &format!("rotate the key for {}", title(&old)))? {
         return Ok(exit);
     }
-    let wanted = json!(One(KeyReplacement { overlap_seconds: overlap.as_secs() }));
-    let new = client.submit::<Integration>(Method::POST, &format!("{}/key", path_of(&old)), wanted).await?;
+    let wanted = One(KeyReplacement { overlap_seconds: overlap.as_secs() });
+    let new = client.submit(endpoints::REPLACE_ROUTING_KEY.send_to(ids_of(&old), wanted)).await?;
     if new.former_key_until.is_none() {
-        session.out.note("the old key is refused from now on");
+        session.out.note("the old key is no longer valid");
     }
     show(session, &client, new).await
 }
@@ -349,9 +370,7 @@ async fn delete(session: &mut Session, named: &Named, yes: bool, dry: DryRun) ->
     if !(yes || session.out.can_prompt() && session.out.confirm(&format!("{what}?"))?) {
         anyhow::bail!(CliError::usage("nothing was deleted", "confirm with --yes"));
     }
-    client
-        .send(&Request::command(Method::DELETE, path_of(&it), json!({})).with_key(client.fresh_key()))
-        .await?;
+    client.execute(endpoints::DELETE_INTEGRATION.call_at(ids_of(&it))).await?;
     let now = session.now();
     session.out.object(KIND, &it, |_| format!("deleted {}", title(&it)), now)?;
     Ok(Exit::Ok)

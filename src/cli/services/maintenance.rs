@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Request, Typed};
+use pd_client::Typed;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::maintenance_window::{MaintenanceWindow, Recurrence, WindowUpdate};
 use pd_wire::rest::reference::ReferenceInput;
-use serde_json::json;
+use pd_wire::{endpoints, param};
 
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::{CliError, Exit};
 use crate::incidents::view::names;
 use crate::lookup;
-use crate::object::{Object, Removal, takes, with_field};
+use crate::object::{Ending, Name, Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
 use crate::time_args::{self, WallClock, ZoneArgs, length};
@@ -38,7 +38,7 @@ Examples:
   $ pd maintenance delete move
   $ pd maintenance delete P1A2B3C";
 
-const NAME_HELP: &str = "Its description or id";
+const NAME_HELP: &str = "Maintenance window description or ID";
 
 /// Manage maintenance windows
 #[derive(Debug, clap::Args)]
@@ -49,23 +49,24 @@ pub(crate) struct Args {
 
 /// Create a maintenance window
 ///
-/// Incidents that open during it are recorded and page nobody. Those that still fire at its end page once.
+/// Incidents that open during the window are recorded but do not page anyone. Any that are still firing when it ends
+/// page once.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
     /// Description
-    #[arg(value_name = "DESCRIPTION", default_value = "")]
-    description: String,
-    /// For this service, by name or id; may be given several times
+    #[arg(value_name = "DESCRIPTION")]
+    description: Vec<String>,
+    /// Affected service, by name or ID (repeatable)
     #[arg(long, value_name = "SERVICE", required_unless_present = "condition")]
     service: Vec<String>,
-    /// Only for alerts that match this condition; see `pd rule --help`
+    /// Only apply to alerts that match this condition; see `pd rule --help`
     #[arg(long = "if", id = "condition", value_name = "CONDITION")]
     condition: Option<String>,
-    /// Start: `tonight`, `monday 9:00`, ISO 8601, or from now, such as 3h [default: now]
+    /// Start time: `tonight`, `monday 9:00`, ISO 8601, or an offset from now such as 3h [default: now]
     #[arg(long, value_name = "TIME", conflicts_with = "weekly")]
     start: Option<String>,
-    /// End
+    /// End time
     #[arg(long, value_name = "TIME", conflicts_with_all = ["length", "weekly"])]
     end: Option<String>,
     /// Duration
@@ -83,14 +84,14 @@ struct Create {
     dry: DryRun,
 }
 
-/// List current and future maintenance windows, the earliest first
+/// List current and upcoming maintenance windows, earliest first
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd maintenance list\n  $ pd maintenance list --all -o json")]
 struct List {
     /// Include past windows
     #[arg(short, long)]
     all: bool,
-    /// Only this service, by name or id
+    /// Filter by service name or ID
     #[arg(long, value_name = "SERVICE")]
     service: Option<String>,
 }
@@ -99,13 +100,17 @@ struct List {
 enum Command {
     Create(Box<Create>),
     List(List),
-    /// End a running window now; a weekly one recurs
+    /// Show a maintenance window
+    #[command(after_long_help = "Examples:\n  $ pd maintenance show move")]
+    #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
+    Show(Name),
+    /// End an active window now; a weekly window still recurs
     #[command(after_long_help = END_EXAMPLES)]
     #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
-    End(Removal),
+    End(Ending),
     #[command(flatten)]
     Change(Box<edit::Command<edit::services::Window>>),
-    /// Delete a future window, or end a running one for good
+    /// Delete an upcoming window, or permanently end an active one
     #[command(after_long_help = DELETE_EXAMPLES)]
     #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
     Delete(Removal),
@@ -158,16 +163,15 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match args.command {
         Command::Change(command) => command.run(session).await,
         Command::Create(create) => create_window(session, *create).await,
+        Command::Show(args) => WINDOWS.show_columns(session, &args).await,
         Command::List(args) => list(session, args).await,
         Command::End(args) => {
             let client = session.client().await?;
-            let Some(window) =
-                WINDOWS.find_for_removal(session, &client, &args, |it| what("end", it)).await?
+            let Some(window) = WINDOWS.find_to_end(session, &client, &args, |it| what("end", it)).await?
             else {
                 return Ok(Exit::Ok);
             };
-            let path = format!("/maintenance_windows/{}/end", &window.head.id);
-            let ended = client.submit(Method::PUT, &path, json!({})).await?;
+            let ended = client.submit(endpoints::END_WINDOW.call_at(&window.head.id)).await?;
             let clock = ZoneArgs::default().clock(session.now())?;
             print_window(session, &clock, &ended, "ended")
         }
@@ -189,9 +193,9 @@ fn print_window(
     let now = session.now();
     let line = || {
         let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
-        let weekly = if window.recurrence.is_some() { ", and every week" } else { "" };
+        let weekly = if window.recurrence.is_some() { ", repeating weekly" } else { "" };
         let span = clock.format_span(time(&window.start_time), time(&window.end_time));
-        format!("{what} {} {span}{weekly}", escape(&window.head.id))
+        format!("{what} {} {span}{weekly}, for {}", escape(&window.head.id), escape(&services(window)))
     };
     WINDOWS.print(session, window, |_| line())
 }
@@ -203,7 +207,8 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     let of = if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
     let services = lookup::ids(&client, Kind::Service, &args.service).await?.into_iter();
     let mut window = WindowUpdate {
-        description: Some(args.description),
+        kind: Some("maintenance_window".to_owned()),
+        description: Some(args.description.join(" ")),
         services: Some(services.map(|id| ReferenceInput::new(Kind::Service, id)).collect()),
         condition: args.condition.map(Some),
         ..WindowUpdate::default()
@@ -220,8 +225,8 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     } else {
         let zone = clock.zone.iana_name().ok_or_else(|| {
             CliError::usage(
-                "the time zone of the weekly days is unknown",
-                "give --zone, such as Europe/Berlin",
+                "cannot determine the time zone for the weekly window",
+                "pass --zone, such as Europe/Berlin",
             )
         })?;
         window.recurrence = Some(Some(Recurrence {
@@ -233,22 +238,21 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
             until: None,
         }));
     }
-    let window = with_field(&window, "type", &"maintenance_window");
+
     let what = format!("create a maintenance window for {}{when}", escape(&of));
     if let Some(exit) = args.dry.report(session, "maintenance_window", &window, &what)? {
         return Ok(exit);
     }
-    let window =
-        client.submit(Method::POST, "/maintenance_windows", json!({ "maintenance_window": window })).await?;
+    let window = client.submit(endpoints::CREATE_WINDOW.send(One(window))).await?;
     print_window(session, &clock, &window, "created")
 }
 
 async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let mut request =
-        Request::get("/maintenance_windows").with("filter", if args.all { "all" } else { "open" });
+        endpoints::LIST_WINDOWS.call().with(param::WINDOW_STATE, if args.all { "all" } else { "open" });
     if let Some(service) = &args.service {
-        request = request.with("service_ids[]", lookup::id(&client, Kind::Service, service).await?);
+        request = request.with(param::SERVICE_IDS, lookup::id(&client, Kind::Service, service).await?);
     }
     WINDOWS.print_list(session, &client, &request).await
 }

@@ -1,5 +1,6 @@
-//! The commands that `pd --help` lists under "Services and events".
+//! The commands for services and their events.
 
+pub(crate) mod business_service;
 pub(crate) mod change_event;
 pub(crate) mod event_args;
 pub(crate) mod exec;

@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Request, times};
+use pd_client::times;
+use pd_wire::endpoints;
 use pd_wire::rest::event_rule::{Route, RouteTest};
-use serde_json::json;
 
 use super::sample_event::{self, TestEventArgs};
 use crate::error::{CliError, Exit};
@@ -20,7 +19,7 @@ Examples:
   $ pd route test --event event.json
   $ ./make-event | pd route test --event - -o json
 
-  In a test suite: exit with 1 unless the event reaches this service:
+  In a test suite, exit with code 1 unless the event reaches this service:
   $ pd route test 'disk full' --source db-1 --expect database";
 
 /// Test how an event is routed
@@ -37,19 +36,19 @@ enum Command {
 
 /// Show what each event rule would do with an event
 ///
-/// Nothing is stored and nobody is paged.
+/// Nothing is stored and no one is paged.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 struct Test {
-    /// Summary, in one line
+    /// One-line summary
     #[arg(value_name = "SUMMARY", required_unless_present = "event")]
-    summary: Option<String>,
-    /// File with an event for /v2/enqueue; `-` reads standard input
+    summary: Vec<String>,
+    /// File containing a /v2/enqueue event; `-` reads standard input
     #[arg(long, value_name = "FILE", conflicts_with_all = ["summary", "severity", "source", "component", "group", "class", "details"])]
     event: Option<PathBuf>,
     #[command(flatten)]
     fields: TestEventArgs,
-    /// Fail unless the event reaches this service, by name or id
+    /// Fail unless the event reaches this service, by name or ID
     #[arg(long, value_name = "SERVICE")]
     expect: Option<String>,
 }
@@ -59,10 +58,10 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let event = match &test.event {
         Some(file) => test.fields.set_keys(sample_event::read_event(file)?, &client).await?,
-        None => test.fields.build(test.summary.as_deref().unwrap_or_default(), &client).await?,
+        None => test.fields.build(&test.summary.join(" "), &client).await?,
     };
-    let request = Request::command(Method::POST, "/event_rules/test", json!(RouteTest { event }));
-    let route = client.one::<Route>(&Request { repeatable: true, ..request }).await?;
+    let request = endpoints::TEST_ROUTING.send(RouteTest { event });
+    let route = client.one(&request).await?;
     let now = session.now();
     session.out.object("route", &route, |_| describe(&route), now)?;
     let Some(expected) = test.expect else { return Ok(Exit::Ok) };
@@ -71,7 +70,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         return Ok(Exit::Ok);
     }
     Err(CliError::failed(format!(
-        "the event reaches the service {}, not {}",
+        "the event is routed to service {}, not {}",
         escape(name),
         escape(&expected)
     ))
@@ -80,7 +79,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 
 /// The result first, then the rules that led to it.
 fn describe(route: &Route) -> String {
-    let mut lines = vec![escape(&times::format_times(&route.summary, time_args::sentence_time))];
+    let local =
+        |text| escape(&times::format_mentioned(text, &route.mentioned_times, time_args::sentence_time));
+    let mut lines = vec![local(&route.summary)];
     lines.push(format!("dedup key: {}", escape(&route.dedup_key)));
     let steps = &route.steps;
     lines.push(if steps.is_empty() { "no event rules".to_owned() } else { "event rules:".to_owned() });
@@ -92,10 +93,6 @@ fn describe(route: &Route) -> String {
     if !timeline.is_empty() {
         lines.push("timeline:".to_owned());
     }
-    lines.extend(
-        timeline
-            .iter()
-            .map(|line| format!("  {}", escape(&times::format_timeline(line, time_args::sentence_time)))),
-    );
+    lines.extend(timeline.iter().map(|line| format!("  {}", local(line))));
     lines.join("\n")
 }

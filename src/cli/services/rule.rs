@@ -1,27 +1,32 @@
 //! `pd rule`: event rules.
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+mod columns;
+mod file;
 
-use http::Method;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
 use pd_base::kind::Kind;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
 use pd_wire::configuration::{Apply, Configuration};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::{Many, One};
 use pd_wire::rest::event_rule::{EventRule, RuleActions};
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::report::TrialRow;
 use serde_json::{Value, json};
 
+use self::columns::COLUMNS;
 use crate::configuration::export;
+use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::{CliError, Exit};
-use crate::input::file_or_stdin;
 use crate::lookup;
-use crate::object::with_field;
 use crate::on_call::effect::Consent;
 use crate::on_call::report::{self, Period, figure};
-use crate::output::{Cell, Column, column, shrinking, wide};
+use crate::output::{Cell, Column, column, escape, shrinking};
+use crate::services::service::Orchestration;
 use crate::session::Session;
 
 const LANGUAGE: &str = "\
@@ -29,14 +34,14 @@ A condition is an expression over the fields of an event:
   severity == 'critical' and source is startingwith('db-')
   'timeout' in summary|lower or custom_details.env|default('prod') != 'prod'
 Fields: summary source severity component group class custom_details client client_url links images timestamp
-  dedup_key action service integration; `event` is all that was received. What is missing is undefined: equal to
-  nothing, contained in nothing. custom_details are often texts: compare numbers as `custom_details.load|float > 5`.
-Operators: == != < <= > >= in, not in, and, or, not, ~ (joins texts), + - / % on numbers, A if C else B
+  dedup_key action service integration; `event` is the entire event. A missing field is undefined: it never equals
+  or is contained in anything. custom_details are often strings, so convert numbers: `custom_details.load|float > 5`.
+Operators: == != < <= > >= in, not in, and, or, not, ~ (concatenation), + - / % on numbers, A if C else B
 Tests: is defined, undefined, none, string, number, startingwith('x'), endingwith('x'), matching('db-*.example.?')
 Filters: |lower |upper |trim |length |default('x') |int |float |string |first |last |abs |round
-A template is a text with {{ … }} in it: `{{ source }}/{{ custom_details.disk|default('?') }}`
-Rules of a list apply in order, each to what those before it have made of the event; `stop` ends the list. The global
-list comes first; only it may route, and once. A condition that cannot be evaluated does not hold, and is counted.";
+A template is a string containing {{ … }} expressions: `{{ source }}/{{ custom_details.disk|default('?') }}`
+Rules run in order, and each sees the changes made by earlier rules; `stop` skips the rest of the list. Global rules
+run first. Only they can route an event, and only once. A condition that fails to evaluate is false and is counted.";
 
 const SET_EXAMPLES: &str = "\
 Examples:
@@ -45,7 +50,7 @@ Examples:
 
 In TOML:
   [[event_rules]]
-  name = \"backups are no emergency\"
+  name = \"backups are not urgent\"
   condition = \"component == 'backup'\"
   actions = { severity = \"warning\", set = { dedup_key = \"backup/{{ source }}\" } }";
 
@@ -67,23 +72,40 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     List(List),
+    /// Show a rule
+    #[command(after_long_help = "Examples:\n  $ pd rule show flapping --service network")]
+    Show {
+        /// Rule name
+        #[arg(value_name = "RULE")]
+        name: String,
+        #[command(flatten)]
+        of: RuleScope,
+    },
     Add(Box<Add>),
     Try(Box<Try>),
-    /// Let a rule count that is in shadow or disabled
+    /// Enable a disabled or shadow rule
     #[command(after_long_help = "Examples:\n  $ pd rule enable 'test machines'")]
     Enable(Named),
+    /// Disable a rule without removing it
+    #[command(after_long_help = "Examples:\n  $ pd rule disable 'test machines'")]
+    Disable(Named),
     /// Remove a rule
     #[command(
         after_long_help = "Examples:\n  $ pd rule remove 'test machines'\n  $ pd rule remove flapping --service network"
     )]
-    Remove(Named),
+    Remove {
+        #[command(flatten)]
+        named: Named,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
     Set(Set),
-    /// Change the global rules in your editor; `pd service edit` has a service's
+    /// Edit the global rules in your editor; use `pd service edit` for service rules
     #[command(after_long_help = "Examples:\n  $ pd rule edit")]
     Edit(Consent),
 }
 
-/// List the global rules, or those of a service, in order
+/// List global or service rules in evaluation order
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd rule list\n  $ pd rule list --service database -o json")]
 struct List {
@@ -93,12 +115,12 @@ struct List {
 
 #[derive(Debug, clap::Args)]
 struct RuleScope {
-    /// Use the rules of this service, by name or id, instead of the global ones
+    /// Use this service's rules (by name or ID) instead of the global rules
     #[arg(long, value_name = "SERVICE")]
     service: Option<String>,
 }
 
-/// Add a rule at the end of its list
+/// Add a rule to the end of the list
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = ADD_EXAMPLES)]
 struct Add {
@@ -107,10 +129,10 @@ struct Add {
     name: String,
     #[command(flatten)]
     of: RuleScope,
-    /// Add it at the beginning of the list
+    /// Add the rule to the start of the list instead
     #[arg(long)]
     first: bool,
-    /// Only record what it would do, until `pd rule enable`
+    /// Shadow mode: only record what the rule would do, until you run `pd rule enable`
     #[arg(long)]
     shadow: bool,
     #[command(flatten)]
@@ -124,16 +146,16 @@ struct RuleArgs {
     /// Condition [default: always]
     #[arg(long = "if", value_name = "CONDITION")]
     condition: Option<String>,
-    /// Skip the rules after it if it applies
+    /// Skip the remaining rules if this one matches
     #[arg(long)]
     stop: bool,
-    /// Drop the event; only count it
+    /// Drop the event (it is still counted)
     #[arg(long)]
     drop: bool,
-    /// Record the alert and page nobody
+    /// Record the alert without paging anyone
     #[arg(long)]
     suppress: bool,
-    /// Page only if it still fires after this long
+    /// Page only if the alert is still firing after this long
     #[arg(long, value_name = "DURATION", value_parser = crate::time_args::length)]
     pause: Option<std::time::Duration>,
     /// Route the event to this service; global rules only
@@ -142,10 +164,10 @@ struct RuleArgs {
     /// Set the severity
     #[arg(short, long, value_name = "SEVERITY", value_parser = ["critical", "error", "warning", "info"])]
     severity: Option<String>,
-    /// Set the incident's priority, by name or id
+    /// Set the incident's priority, by name or ID
     #[arg(long, value_name = "PRIORITY")]
     priority: Option<String>,
-    /// Set a field: FIELD=TEMPLATE; may be given several times
+    /// Set a field from a template (repeatable)
     #[arg(long, value_name = "FIELD=TEMPLATE", value_parser = pair)]
     set: Vec<(String, String)>,
     /// Add a note to the incident
@@ -158,13 +180,14 @@ Examples:
   $ pd rule try --if \"source is matching('test-*')\" --drop
   $ pd rule try 'flapping links' --service network --since 7d";
 
-/// Run a rule over past alerts, and change nothing
+/// Test a rule against past alerts without changing anything
 ///
-/// It sees the first event of each alert. Events that were dropped are not stored.
+/// The rule is evaluated against the first event of each alert. Dropped events are not stored, so they are not
+/// included.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = TRY_EXAMPLES)]
 struct Try {
-    /// A rule of the list, instead of one given by options
+    /// Existing rule to test, instead of defining one with options
     #[arg(value_name = "RULE", conflicts_with = "RuleArgs", required_unless_present = "RuleArgs")]
     name: Option<String>,
     #[command(flatten)]
@@ -186,7 +209,7 @@ const TRIAL: [Column<TrialRow>; 6] = [
 
 #[derive(Debug, clap::Args)]
 struct Named {
-    /// Its name
+    /// Rule name
     #[arg(value_name = "RULE")]
     name: String,
     #[command(flatten)]
@@ -195,11 +218,11 @@ struct Named {
     dry: DryRun,
 }
 
-/// Replace a list with the rules of a TOML or JSON file
+/// Replace all rules in a list from a TOML or JSON file
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = SET_EXAMPLES)]
 struct Set {
-    /// A file with `event_rules`; `-` reads standard input
+    /// File containing `event_rules`, as below or as `pd export` writes them; `-` reads standard input
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
@@ -217,57 +240,30 @@ fn pair(text: &str) -> Result<(String, String), String> {
     }
 }
 
-const COLUMNS: [Column<EventRule>; 5] = [
-    column("NAME", |it, _| Cell::new(&it.name)),
-    shrinking("IF", |it, _| Cell::new(condition(it))),
-    shrinking("THEN", |it, _| Cell::new(actions(it))),
-    wide("DROPPED", |it, _| figure(it.counts.as_ref().map(|counts| counts.dropped))),
-    wide("FAILED", |it, _| figure(it.counts.as_ref().map(|counts| counts.failed))),
-];
-
-fn condition(rule: &EventRule) -> &str {
-    match rule.condition.as_deref() {
-        _ if rule.disabled => "(disabled)",
-        None | Some("") => "(always)",
-        Some(condition) => condition,
-    }
-}
-
-/// `severity info, dedup_key={{ source }}, stop`
-fn actions(rule: &EventRule) -> String {
-    let RuleActions { drop, suppress, pause, route_to, severity, priority, set, note } = &rule.actions;
-    let shadowed = rule.counts.as_ref().map_or(0, |counts| counts.shadowed);
-    let mut said = Vec::new();
-    said.extend(drop.then(|| "drop".to_owned()));
-    said.extend(note.iter().map(|note| format!("note {note}")));
-    said.extend(pause.map(|seconds| format!("pause {seconds} s")));
-    said.extend(priority.iter().map(|priority| format!("priority {}", priority.id)));
-    said.extend(route_to.iter().map(|service| format!("route_to {}", service.id)));
-    said.extend(set.iter().map(|(field, template)| format!("{field}={template}")));
-    said.extend(severity.iter().map(|severity| format!("severity {severity}")));
-    said.extend(suppress.then(|| "suppress".to_owned()));
-    said.extend(rule.stop.then(|| "stop".to_owned()));
-    said.extend(rule.shadow.then(|| format!("in shadow (matched: {shadowed})")));
-    said.join(", ")
-}
-
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     match args.command {
         Command::List(List { of }) => {
-            let path = rules_path(&client, &of).await?;
-            let rules = client.many::<EventRule>(&Request::get(&path)).await?;
-            show(session, &rules)
+            let rules = fetch_rules(&client, &of).await?;
+            let exit = show(session, &client, rules).await?;
+            mention_orchestration(session, &client, &of).await?;
+            Ok(exit)
+        }
+        Command::Show { name, of } => {
+            let rules = fetch_rules(&client, &of).await?;
+            let mut rule = lookup::match_name(Kind::EventRule, &rules, &name)?.clone();
+            if session.out.is_prose() {
+                rule = with_names(&client, &rule).await?;
+            }
+            session.show_row("event_rule", &rule, &COLUMNS)
         }
         Command::Add(add) => {
-            let path = rules_path(&client, &add.of).await?;
-            let mut rules = client.many::<EventRule>(&Request::get(&path)).await?;
+            let mut rules = fetch_rules(&client, &add.of).await?;
             let dry = add.dry;
             let at = if add.first { 0 } else { rules.len() };
             let rule = build_rule(&client, &add.name, add.rule).await?;
-            rules
-                .insert(at, Typed::read(if add.shadow { with_field(&rule, "shadow", &true) } else { rule })?);
-            replace_rules(session, &client, &path, rules, dry).await
+            rules.insert(at, Typed::read(json!(EventRule { shadow: add.shadow, ..rule }))?);
+            replace_rules(session, &client, &add.of, rules, dry).await
         }
         Command::Edit(consent) => {
             let only_rules = |all: &Configuration| Configuration {
@@ -279,8 +275,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             {
                 true => Ok(Apply::default()),
                 false => Err(CliError::usage(
-                    "the file must hold the rules, and nothing else",
-                    "for none, write `event_rules = []`",
+                    "the file must contain `event_rules` and nothing else",
+                    "to remove all rules, write `event_rules = []`",
                 )
                 .into()),
             };
@@ -288,53 +284,92 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
                 .await
         }
         Command::Try(args) => try_rule(session, &client, *args).await,
-        Command::Enable(Named { name, of, dry }) => {
-            let path = rules_path(&client, &of).await?;
-            let mut rules = client.many::<EventRule>(&Request::get(&path)).await?;
-            let name = lookup::pick_for_removal(session, Kind::EventRule, &rules, &name)?.name.clone();
-            for rule in rules.iter_mut().filter(|rule| rule.name == name) {
-                *rule = enabled(rule)?;
-            }
-            replace_rules(session, &client, &path, rules, dry).await
-        }
-        Command::Remove(Named { name, of, dry }) => {
-            let path = rules_path(&client, &of).await?;
-            let mut rules = client.many::<EventRule>(&Request::get(&path)).await?;
+        Command::Enable(named) => switch(session, &client, named, enabled).await,
+        Command::Disable(named) => switch(session, &client, named, disabled).await,
+        Command::Remove { named: Named { name, of, dry }, confirmation } => {
+            let mut rules = fetch_rules(&client, &of).await?;
             // Rules have no ids: all with the same name are removed.
             let mut names = BTreeSet::new();
             let known: Vec<_> =
                 rules.iter().filter(|rule| names.insert(rule.name.clone())).cloned().collect();
             let gone = lookup::pick_for_removal(session, Kind::EventRule, &known, &name)?.name.clone();
+            if !dry.is_set() {
+                confirmation.ask(session, &format!("remove the rule {}", escape(&gone)))?;
+            }
             rules.retain(|rule| rule.name != gone);
-            replace_rules(session, &client, &path, rules, dry).await
+            replace_rules(session, &client, &of, rules, dry).await
         }
         Command::Set(Set { file, of, dry }) => {
-            let path = rules_path(&client, &of).await?;
-            replace_rules(session, &client, &path, read_rules(&file)?, dry).await
+            replace_rules(session, &client, &of, file::read_rules(&client, &file).await?, dry).await
         }
     }
+}
+
+/// Enables or disables a rule.
+async fn switch(
+    session: &mut Session,
+    client: &Client,
+    Named { name, of, dry }: Named,
+    change: fn(&Typed<EventRule>) -> serde_json::Result<Typed<EventRule>>,
+) -> anyhow::Result<Exit> {
+    let mut rules = fetch_rules(client, &of).await?;
+    let name = lookup::pick_for_removal(session, Kind::EventRule, &rules, &name)?.name.clone();
+    let mut is_changed = false;
+    for rule in rules.iter_mut().filter(|rule| rule.name == name) {
+        let changed = change(rule)?;
+        is_changed |= *changed != **rule;
+        *rule = changed;
+    }
+    if !is_changed && session.out.is_text() {
+        session.out.note(&format!("the rule {} is already in that state; nothing changed", escape(&name)));
+    }
+    replace_rules(session, client, &of, rules, dry).await
+}
+
+/// An orchestration changes events too, so a list of rules alone would mislead.
+async fn mention_orchestration(session: &mut Session, client: &Client, of: &RuleScope) -> anyhow::Result<()> {
+    if session.out.is_text()
+        && let Some(service) = of.service_id(client).await?
+        && let Some(orchestration) =
+            Orchestration::of(client, &service).await?.filter(|found| found.is_active)
+    {
+        let contents = orchestration.contents;
+        session.out.note(&format!(
+            "an active orchestration applies to this service ({contents}); see `pd export --only services`"
+        ));
+    }
+    Ok(())
 }
 
 async fn try_rule(session: &mut Session, client: &Client, args: Try) -> anyhow::Result<Exit> {
     let rule = match &args.name {
         Some(name) => {
-            let rules = client.many::<EventRule>(&Request::get(rules_path(client, &args.of).await?)).await?;
-            lookup::match_name(Kind::EventRule, &rules, name)?.json().clone()
+            let rules = fetch_rules(client, &args.of).await?;
+            lookup::match_name(Kind::EventRule, &rules, name)?.clone()
         }
-        None => build_rule(client, "on trial", args.rule).await?,
+        None => Typed::read(json!(build_rule(client, "on trial", args.rule).await?))?,
     };
-    let request = Request::command(Method::POST, "/event_rules/trial", json!({"event_rule": rule}));
-    let request = report::with_ids(client, request, Kind::Service, args.of.service.as_slice()).await?;
+    let request = endpoints::TRY_RULE.forward(One(rule));
+    let request = report::with_services(client, request, args.of.service.as_slice()).await?;
     report::print(session, client, request, &args.period, &TRIAL).await
 }
 
-async fn rules_path(client: &Client, of: &RuleScope) -> anyhow::Result<String> {
-    Ok(match &of.service {
-        Some(service) => {
-            format!("/services/{}/event_rules", lookup::id(client, Kind::Service, service).await?)
+impl RuleScope {
+    /// The ID of the service, or `None` for the global rules.
+    async fn service_id(&self, client: &Client) -> anyhow::Result<Option<String>> {
+        match &self.service {
+            Some(service) => Ok(Some(lookup::id(client, Kind::Service, service).await?)),
+            None => Ok(None),
         }
-        None => "/event_rules".to_owned(),
-    })
+    }
+}
+
+async fn fetch_rules(client: &Client, of: &RuleScope) -> anyhow::Result<Vec<Typed<EventRule>>> {
+    let call = match of.service_id(client).await? {
+        Some(service) => endpoints::LIST_SERVICE_RULES.call_at(&service),
+        None => endpoints::LIST_GLOBAL_RULES.call(),
+    };
+    Ok(client.many(&call).await?)
 }
 
 fn enabled(rule: &Typed<EventRule>) -> serde_json::Result<Typed<EventRule>> {
@@ -343,29 +378,59 @@ fn enabled(rule: &Typed<EventRule>) -> serde_json::Result<Typed<EventRule>> {
     Typed::read(fields.map(|(field, value)| (field, value.clone())).collect())
 }
 
+fn disabled(rule: &Typed<EventRule>) -> serde_json::Result<Typed<EventRule>> {
+    Typed::read(crate::object::with_field(rule, "disabled", &true))
+}
+
 async fn replace_rules(
     session: &mut Session,
     client: &Client,
-    path: &str,
+    of: &RuleScope,
     rules: Vec<Typed<EventRule>>,
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
+    let service = of.service_id(client).await?;
     if dry.is_set() {
         if session.out.is_text() {
-            session.out.note("the rules would be:");
+            session.out.note("resulting rules (dry run):");
         }
-        return show(session, &rules);
+        return show(session, client, rules).await;
     }
-    let request =
-        Request::command(Method::PUT, path, json!({ "event_rules": rules })).with_key(client.fresh_key());
-    show(session, &client.many::<EventRule>(&request).await?)
+    let call = match service {
+        Some(service) => endpoints::SET_SERVICE_RULES.forward_to(&service, Many(rules)),
+        None => endpoints::SET_GLOBAL_RULES.forward(Many(rules)),
+    };
+    show(session, client, client.many(&call.with_key(client.fresh_key())).await?).await
 }
 
-fn show(session: &mut Session, rules: &[Typed<EventRule>]) -> anyhow::Result<Exit> {
-    session.list("event_rule", rules, &COLUMNS, "no rules")
+async fn show(
+    session: &mut Session,
+    client: &Client,
+    mut rules: Vec<Typed<EventRule>>,
+) -> anyhow::Result<Exit> {
+    if session.out.is_table() {
+        for rule in &mut rules {
+            *rule = with_names(client, rule).await?;
+        }
+    }
+    session.list("event_rule", &rules, &COLUMNS, "no rules")
 }
 
-async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Result<Value> {
+/// The rule with names in place of the IDs in its actions. An ID stays if it cannot be looked up.
+async fn with_names(client: &Client, rule: &Typed<EventRule>) -> anyhow::Result<Typed<EventRule>> {
+    let mut shown = rule.json().clone();
+    for (kind, pointer) in [(Kind::Priority, "/actions/priority/id"), (Kind::Service, "/actions/route_to/id")]
+    {
+        if let Some(Value::String(id)) = shown.pointer_mut(pointer)
+            && let Ok(found) = lookup::find(client, kind, id).await
+        {
+            found.head.name().clone_into(id);
+        }
+    }
+    Ok(Typed::read(shown)?)
+}
+
+async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Result<EventRule> {
     let reference = async |kind: Kind, name: Option<String>| match name {
         Some(name) => lookup::id(client, kind, &name).await.map(|id| Some(ReferenceInput::new(kind, id))),
         None => Ok(None),
@@ -380,35 +445,11 @@ async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Resul
         set: add.set.into_iter().collect(),
         note: add.note,
     };
-    Ok(json!({ "name": name, "condition": add.condition, "stop": add.stop, "actions": actions }))
-}
-
-/// The rules of a file, without the `counts` that API responses contain. The server checks the rest.
-fn read_rules(file: &Path) -> anyhow::Result<Vec<Typed<EventRule>>> {
-    let given = file_or_stdin(file)?;
-    let value: Value = if given.trim_start().starts_with(['{', '[']) && !given.trim_start().starts_with("[[")
-    {
-        serde_json::from_str(&given).map_err(|error| invalid_rules(&error))?
-    } else {
-        toml::from_str(&given).map_err(|error| invalid_rules(&error))?
-    };
-    let rules = value.get("event_rules").unwrap_or(&value).as_array().cloned().ok_or_else(|| {
-        CliError::usage("there is no list `event_rules`", "`pd rule list -o json` shows what it looks like")
-    })?;
-    Ok(rules
-        .into_iter()
-        .map(|mut rule| {
-            if let Some(rule) = rule.as_object_mut() {
-                rule.remove("counts");
-            }
-            Typed::read(rule)
-        })
-        .collect::<Result<_, _>>()?)
-}
-
-fn invalid_rules(error: &dyn std::fmt::Display) -> CliError {
-    CliError::usage(
-        format!("the rules cannot be read: {error}"),
-        "they are TOML or JSON: `pd rule set --help`",
-    )
+    Ok(EventRule {
+        name: name.to_owned(),
+        condition: add.condition,
+        stop: add.stop,
+        actions,
+        ..EventRule::default()
+    })
 }

@@ -17,10 +17,10 @@ pub(crate) struct TestEventArgs {
     /// Deduplication key
     #[arg(short = 'k', long, value_name = "KEY", value_parser = trigger::dedup_key)]
     dedup_key: Option<String>,
-    /// Routing key, instead of the context's
+    /// Routing key to use instead of the context's
     #[arg(long, value_name = "KEY")]
     routing_key: Option<String>,
-    /// Service by name or id, instead of a routing key
+    /// Service name or ID, instead of a routing key
     #[arg(long, value_name = "SERVICE", conflicts_with = "routing_key")]
     service: Option<String>,
 }
@@ -56,10 +56,16 @@ impl TestEventArgs {
 pub(crate) fn read_event(file: &Path) -> anyhow::Result<Value> {
     let given = file_or_stdin(file)?;
     let event: Value = serde_json::from_str(&given).map_err(|error| {
-        CliError::usage(format!("the event is not JSON: {error}"), "give it as it is sent")
+        CliError::usage(
+            format!("the event is not valid JSON: {error}"),
+            "use the same JSON body you would send to /v2/enqueue",
+        )
     })?;
     if !event.is_object() {
-        anyhow::bail!(CliError::usage("the event is no JSON object", "give it as it is sent to /v2/enqueue"));
+        anyhow::bail!(CliError::usage(
+            "the event is not a JSON object",
+            "use the same JSON body you would send to /v2/enqueue"
+        ));
     }
     Ok(event)
 }

@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
-use http::Method;
 use pd_base::kind::{EVENTS_V2, Kind};
 use pd_client::names::shorten;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
 use pd_wire::configuration::{self as file, Configuration, DurationValue};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::escalation_policy::EscalationPolicy;
 use pd_wire::rest::incident::Incident;
 use pd_wire::rest::integration::{Integration, IntegrationUpdate};
+use pd_wire::rest::orchestration::OrchestrationStatus;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::service::{IncidentUrgencyRule, RuleUrgency, Service, ServiceUpdate};
-use serde_json::json;
+use pd_wire::{endpoints, param};
 
+use super::business_service::{dependents, describe_dependencies};
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::edit;
@@ -50,28 +51,28 @@ Examples:
   $ pd service create lab --policy default --urgency low --resolve-after 4h
   $ pd service create web --policy default --dry-run";
 
-/// Create a service with an integration for events
+/// Create a service with an Events API integration
 ///
-/// Prints the routing key for these events.
+/// Prints the integration's routing key.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
     /// Name
     #[arg(value_name = "NAME")]
     name: String,
-    /// Escalation policy, by name or id
+    /// Escalation policy name or ID
     #[arg(long, value_name = "POLICY")]
     policy: String,
     /// Description
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// Urgency of its incidents: high, low, or severity (from the event)
+    /// Incident urgency: high, low, or severity (based on the event's severity) [default: high]
     #[arg(long, value_name = "URGENCY", value_parser = ["high", "low", "severity"])]
     urgency: Option<String>,
-    /// Page again if nothing happens for this long after an acknowledgement; 0s: never
+    /// Page again if an acknowledged incident is idle for this long (0s to disable)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     unack_after: Option<Duration>,
-    /// Resolve incidents that stay open for this long; 0s: never
+    /// Auto-resolve incidents that stay open for this long (0s to disable)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     resolve_after: Option<Duration>,
     #[command(flatten)]
@@ -89,7 +90,7 @@ Examples:
 
 const DELETE_EXAMPLES: &str = "\
 Examples:
-  On a terminal, pd prompts for the name:
+  In a terminal, pd asks you to confirm by typing the name:
   $ pd service delete lab
 
   $ pd service delete lab --confirm lab";
@@ -97,7 +98,7 @@ Examples:
 /// Services to enable or disable.
 #[derive(Debug, clap::Args)]
 struct Named {
-    /// Services, by name or id
+    /// Service names or IDs
     #[arg(value_name = "SERVICE", required = true)]
     services: Vec<String>,
     #[command(flatten)]
@@ -109,7 +110,7 @@ enum Command {
     /// List services
     #[command(after_long_help = LIST_EXAMPLES)]
     List(NamePart),
-    /// Show a service with its escalation policy and integrations
+    /// Show a service with its escalation policy, integrations and dependencies
     #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Service)))]
     Show(Name),
     Create(Create),
@@ -123,7 +124,7 @@ enum Command {
     Change(Box<edit::Command<edit::services::Service>>),
     /// Delete a service and its integrations
     ///
-    /// Its open incidents are listed and resolved.
+    /// The service's open incidents are listed and then resolved.
     #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Service)))]
     Delete(Deletion),
 }
@@ -138,8 +139,7 @@ const COLUMNS: [Column<Service>; 7] = [
     wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
 ];
 
-const SERVICES: Object<Service> =
-    Object { include: &["integrations"], describe, ..Object::new(Kind::Service, &COLUMNS) };
+const SERVICES: Object<Service> = Object::new(Kind::Service, &COLUMNS);
 
 fn status(service: &Service) -> Cell {
     let status = service.status.as_str();
@@ -156,11 +156,68 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match args.command {
         Command::Change(command) => command.run(session).await,
         Command::List(args) => SERVICES.list(session, args).await,
-        Command::Show(args) => SERVICES.show(session, &args).await,
+        Command::Show(args) => show(session, &args).await,
         Command::Create(args) => create(session, args).await,
         Command::Disable(args) => set_status(session, args, "disabled").await,
         Command::Enable(args) => set_status(session, args, "active").await,
         Command::Delete(args) => delete(session, args).await,
+    }
+}
+
+async fn show(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let id = lookup::id(&client, Kind::Service, &args.name).await?;
+    let service =
+        client.one(&endpoints::GET_SERVICE.call_at(&id).with(param::INCLUDE, "integrations")).await?;
+    let relationships = optional(client.many(&endpoints::LIST_SERVICE_DEPENDENCIES.call_at(&id)).await)?;
+    let relationships = relationships.unwrap_or_default();
+    let orchestration =
+        Orchestration::of(&client, &id).await?.map(Orchestration::describe).unwrap_or_default();
+    session.out.allow_pager();
+    SERVICES.print(session, &with_field(&service, "relationships", &relationships), |format| {
+        describe(&service, format) + &describe_dependencies(&id, &relationships) + &orchestration
+    })
+}
+
+/// `None` if the server lacks the feature, as earlier releases and some PagerDuty plans do.
+fn optional<T>(response: Result<T, pd_client::Error>) -> Result<Option<T>, pd_client::Error> {
+    use pd_client::Error::{Auth, NotFound, PdOnly, Refused};
+    match response {
+        Err(NotFound { .. } | PdOnly { .. } | Auth { .. } | Refused { .. }) => Ok(None),
+        response => response.map(Some),
+    }
+}
+
+/// What people need to know about a service's orchestration.
+pub(super) struct Orchestration {
+    pub(super) is_active: bool,
+    /// `2 rules and catch-all actions`
+    pub(super) contents: String,
+}
+
+impl Orchestration {
+    /// `None` if the service has none, or an empty one.
+    pub(super) async fn of(client: &Client, service: &str) -> anyhow::Result<Option<Self>> {
+        let Some(path) = optional(client.one(&endpoints::GET_ORCHESTRATION.call_at(service)).await)? else {
+            return Ok(None);
+        };
+        let rules = path.sets.iter().flat_map(|set| set.rules.iter().flatten()).count();
+        let has_catch_all =
+            path.catch_all.actions.as_ref().is_some_and(|actions| *actions != Default::default());
+        if rules == 0 && !has_catch_all {
+            return Ok(None);
+        }
+        let status = client.call(&endpoints::GET_ORCHESTRATION_STATUS.call_at(service)).await?;
+        let catch_all = if has_catch_all { " and catch-all actions" } else { "" };
+        Ok(Some(Self {
+            is_active: status.json::<OrchestrationStatus>()?.active,
+            contents: format!("{}{catch_all}", count_of(rules, "rule")),
+        }))
+    }
+
+    fn describe(self) -> String {
+        let status = if self.is_active { "active" } else { "inactive" };
+        format!("{}\n  {status}, {}\n", title("Event orchestration"), self.contents)
     }
 }
 
@@ -178,8 +235,8 @@ fn describe(service: &Service, moment: &TimeFormat) -> String {
         about.push(format!("last incident {}", moment.phrase(last)));
     }
     for (timeout, what) in [
-        (service.acknowledgement_timeout, "acknowledgements expire after"),
-        (service.auto_resolve_timeout, "incidents are resolved after"),
+        (service.acknowledgement_timeout, "acknowledgments expire after"),
+        (service.auto_resolve_timeout, "incidents auto-resolve after"),
     ] {
         if let Some(seconds @ 1..) = timeout {
             about.push(format!("{what} {}", span(seconds)));
@@ -207,6 +264,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     });
     let timeout = |length: Duration| Some(length.as_secs()).filter(|seconds| *seconds > 0);
     let new = ServiceUpdate {
+        kind: Some("service".to_owned()),
         name: Some(args.name.clone()),
         description: args.description.clone().map(Some),
         escalation_policy: Some(ReferenceInput::new(Kind::Policy, &policy.head.id)),
@@ -220,9 +278,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         auto_resolve_timeout: args.resolve_after.map(timeout),
         ..ServiceUpdate::default()
     };
-    let (service, name) = (with_field(&new, "type", &"service"), escape(&args.name));
-    let what = format!("create the service {name}, with {}", escape(&policy.name));
-    if let Some(exit) = args.dry.report(session, "service", &service, &what)? {
+    let name = escape(&args.name);
+    let what = format!("create the service {name} with escalation policy {}", escape(&policy.name));
+    if let Some(exit) = args.dry.report(session, "service", &new, &what)? {
         let lines = file::Service {
             name: args.name,
             description: args.description,
@@ -239,13 +297,20 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         apply::print_lines(session, &Configuration { services: Some(vec![lines]), ..Default::default() })?;
         return Ok(exit);
     }
-    let made = client.submit::<Service>(Method::POST, "/services", json!({ "service": service })).await?;
+    let made = client.submit(endpoints::CREATE_SERVICE.send(One(new))).await?;
     let integration = create_integration(&client, &made.head.id).await?;
     let with_key = with_field(&made, "integrations", &[&integration]);
     SERVICES.print(session, &with_key, |_| escape(&integration.integration_key))?;
     if session.out.is_text() {
         let id = escape(&made.head.id);
         session.out.note(&format!("created the service {name} ({id}); send events to this routing key"));
+        // The default is PagerDuty's, unlike that of the service from `pd setup`.
+        if urgency.is_none() && made.incident_urgency_rule.urgency == Some(RuleUrgency::High) {
+            session.out.note(&format!(
+                "it pages at high urgency for every severity, including info; to make warning and info low \
+                 urgency, run `pd service set {id} --urgency severity`"
+            ));
+        }
     }
     Ok(Exit::Ok)
 }
@@ -253,7 +318,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
 async fn create_integration(client: &Client, service: &str) -> anyhow::Result<Typed<Integration>> {
     let (kind, name) = (Some(EVENTS_V2.to_owned()), Some(INTEGRATION.to_owned()));
     let new = IntegrationUpdate { kind, name, ..IntegrationUpdate::default() };
-    Ok(client.submit(Method::POST, &format!("/services/{service}/integrations"), json!(One(new))).await?)
+    Ok(client.submit(endpoints::CREATE_INTEGRATION.send_to(service, One(new))).await?)
 }
 
 async fn set_status(session: &mut Session, args: Named, status: &'static str) -> anyhow::Result<Exit> {
@@ -262,22 +327,32 @@ async fn set_status(session: &mut Session, args: Named, status: &'static str) ->
     // Change nothing unless all are found.
     let found = lookup::find_all(&client, Kind::Service, &args.services).await?;
     let verb = if status == "active" { "enable" } else { "disable" };
+    let did = if args.dry.is_set() { format!("would {verb}") } else { format!("{verb}d") };
     let mut changed = Vec::new();
+    let mut lines = Vec::new();
     for service in found {
+        let service = lookup::read_as::<Service>(service)?;
+        let name = escape(&service.name);
+        if (service.status == "disabled") == (status == "disabled") {
+            lines.push(format!("{name} is already {verb}d; nothing changed"));
+        } else {
+            lines.push(format!("{did} {name}"));
+        }
         if args.dry.is_set() {
-            changed.push(lookup::read_as::<Service>(service)?);
+            changed.push(service);
             continue;
         }
-        let path = format!("/services/{}", &service.head.id);
-        let body = json!({"service": {"id": service.head.id, "type": "service", "status": status}});
-        changed.push(client.submit(Method::PUT, &path, body).await?);
+        let body = One(ServiceUpdate {
+            kind: Some("service".to_owned()),
+            status: Some(status.to_owned()),
+            ..ServiceUpdate::default()
+        });
+        changed.push(client.submit(endpoints::UPDATE_SERVICE.send_to(&service.head.id, body)).await?);
     }
     if !session.out.is_prose() {
         return session.list("service", &changed, &COLUMNS, "");
     }
-    let did = if args.dry.is_set() { format!("would {verb}") } else { format!("{verb}d") };
-    let lines = changed.iter().map(|it| format!("{did} {}", escape(&it.name)));
-    session.out.text(&lines.collect::<Vec<_>>().join("\n"))?;
+    session.out.text(&lines.join("\n"))?;
     Ok(Exit::Ok)
 }
 
@@ -287,18 +362,30 @@ const LISTED_MAX: usize = 10;
 
 async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let service = lookup::find_as::<Service>(&client, Kind::Service, &args.name).await?;
+    let service = lookup::read_as::<Service>(args.find(session, &client, Kind::Service).await?)?;
     let id = &service.head.id;
-    let open = Request::get("/incidents")
-        .with("service_ids[]", id)
-        .with("statuses[]", "triggered")
-        .with("statuses[]", "acknowledged")
-        .with("date_range", "all")
-        .with_pd_only("held", "all");
+    let open = endpoints::LIST_INCIDENTS
+        .call()
+        .with(param::SERVICE_IDS, id)
+        .with(param::STATUSES, "triggered")
+        .with(param::STATUSES, "acknowledged")
+        .with(param::DATE_RANGE, "all")
+        .with(param::HELD, "all");
     let open = client.all::<Incident>(&open).await?;
     // Before the prompt for the name, and in a dry run, too.
     if !open.is_empty() && session.out.is_text() {
         session.out.note(&describe_resolved(&service.name, &open));
+    }
+    if session.out.is_text() {
+        let relationships = optional(client.many(&endpoints::LIST_SERVICE_DEPENDENCIES.call_at(id)).await)?;
+        let dependents = dependents(id, &relationships.unwrap_or_default());
+        if !dependents.is_empty() {
+            session.out.note(&format!(
+                "deleting {} will remove it from the dependencies of {}",
+                escape(&service.name),
+                shorten(dependents, LISTED_MAX, "more").join(", ")
+            ));
+        }
     }
     // The id names the same service again.
     id.clone_into(&mut args.name);
@@ -308,5 +395,5 @@ async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exi
 /// `deleting web resolves 2 open incidents: #3 disk full, #5 slow`
 fn describe_resolved(service: &str, open: &[Typed<Incident>]) -> String {
     let named = shorten(open.iter().map(|incident| headline(incident)), LISTED_MAX, "more").join(", ");
-    format!("deleting {} resolves {}: {named}", escape(service), count_of(open.len(), "open incident"))
+    format!("deleting {} will resolve {}: {named}", escape(service), count_of(open.len(), "open incident"))
 }

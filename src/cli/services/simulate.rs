@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
-use http::Method;
 use pd_base::time::Timestamp;
-use pd_client::{Request, times};
+use pd_client::times;
+use pd_wire::endpoints;
 use pd_wire::rest::analysis::{Simulate, Simulation};
-use serde_json::json;
 
 use super::sample_event::{self, TestEventArgs};
 use crate::error::Exit;
@@ -23,23 +22,23 @@ Examples:
   On Saturday night:
   $ pd simulate --at 'saturday 23:00' --summary 'disk full'";
 
-/// Simulate whom an event would page
+/// Simulate who an event would page
 ///
-/// Prints who would be paged, when and how, if nobody responded. Nobody is paged: a copy of the current state processes
-/// the event with its event rules, holds, maintenance windows, escalation policy and notification rules, and its clock
-/// advances until all levels are done.
+/// Shows who would be paged, when and how, if no one responded. No one is actually paged. The event runs through the
+/// event rules, holds, maintenance windows, escalation policy and notification rules on a copy of the current state,
+/// and simulated time advances until every level has been paged.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// File with an event for /v2/enqueue; `-` reads standard input
+    /// File containing a /v2/enqueue event; `-` reads standard input
     #[arg(value_name = "EVENT", required_unless_present = "summary")]
     event: Option<PathBuf>,
-    /// Summary, in one line, instead of a file
+    /// One-line event summary, instead of a file
     #[arg(long, value_name = "SUMMARY", conflicts_with = "event")]
     summary: Option<String>,
     #[command(flatten)]
     fields: TestEventArgs,
-    /// Time of the event: `saturday 23:00`, ISO 8601, or from now, such as 3h [default: now]
+    /// Time of the event: `saturday 23:00`, ISO 8601, or an offset from now such as 3h [default: now]
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
     #[command(flatten)]
@@ -56,8 +55,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Some(file) => args.fields.set_keys(sample_event::read_event(file)?, &client).await?,
         None => args.fields.build(args.summary.as_deref().unwrap_or_default(), &client).await?,
     };
-    let request = Request::command(Method::POST, "/simulate", json!(Simulate { event, at }));
-    let simulation = client.one::<Simulation>(&Request { repeatable: true, ..request }).await?;
+    let request = endpoints::SIMULATE.send(Simulate { event, at });
+    let simulation = client.one(&request).await?;
     session.out.object("simulation", &simulation, |_| describe(&simulation, &clock), now)?;
     Ok(Exit::Ok)
 }
@@ -67,12 +66,14 @@ fn describe(simulation: &Simulation, clock: &WallClock) -> String {
     let show = |at: Timestamp| clock.format(at);
     let at = &simulation.at;
     let at = Timestamp::parse(at).map_or_else(|| escape(at), show);
-    let mut lines =
-        vec![format!("at {at}: {}", escape(&times::format_times(&simulation.route.summary, show)))];
+    let mut lines = vec![format!(
+        "at {at}: {}",
+        escape(&times::format_mentioned(&simulation.route.summary, &simulation.route.mentioned_times, show))
+    )];
     let plan: Vec<_> = simulation.plan.iter().map(|it| (format_offset(it.after_seconds), it)).collect();
     let width = plan.iter().map(|(after, _)| after.len()).max().unwrap_or(0);
     for (after, planned) in &plan {
-        let said = escape(&times::format_timeline(&planned.summary, show));
+        let said = escape(&times::format_mentioned(&planned.summary, &planned.mentioned_times, show));
         lines.push(match &planned.message {
             None => format!("{after:<width$}    {}", Tone::Faint.paint(&said)),
             Some(message) => {

@@ -1,18 +1,17 @@
 //! `pd webhook`: webhook subscriptions, which send events of incidents to URLs.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::Request;
+use pd_wire::endpoint::Call;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::webhook::{DeliveryMethodUpdate, FilterUpdate};
 use pd_wire::webhook::{Header, Subscription, SubscriptionUpdate};
-use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::Exit;
 use crate::lookup;
-use crate::object::{Name, NamePart, Object, Removal, takes, title, with_field};
+use crate::object::{Name, NamePart, Object, Removal, takes, title};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -22,39 +21,39 @@ Examples:
   $ pd webhook create https://tickets.example.com/hook --description tickets --service web --event triggered,resolved
   $ pd webhook create https://example.com/hook --team platform --header 'Authorization: Bearer abc'
 
-The receiver can check the header X-PagerDuty-Signature: `v1=` and the HMAC-SHA256 of the body with the secret.";
+To verify a request, check X-PagerDuty-Signature: `v1=` followed by the body's HMAC-SHA256, keyed with the secret.";
 
-const NAME_HELP: &str = "Its description or id";
+const NAME_HELP: &str = "Subscription description or ID";
 
 /// Manage webhook subscriptions
 ///
-/// A subscription sends what happens to incidents to a URL, in the format of PagerDuty's V3 webhooks.
+/// A subscription sends incident events to a URL in PagerDuty's V3 webhook format.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
     command: Command,
 }
 
-/// Create a webhook subscription; its secret is shown once
+/// Create a webhook subscription; its secret is shown only once
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CREATE_EXAMPLES)]
 struct Create {
-    /// URL that gets the events
+    /// URL to send events to
     #[arg(value_name = "URL")]
     receiver: String,
-    /// Description, which also names the subscription
+    /// Description, also used as the subscription's name
     #[arg(long, value_name = "TEXT", default_value = "")]
     description: String,
-    /// Only incidents of this service, by name or id
+    /// Only send events for this service's incidents, by name or ID
     #[arg(long, value_name = "SERVICE", conflicts_with = "team")]
     service: Option<String>,
-    /// Only incidents of this team, by name or id
+    /// Only send events for this team's incidents, by name or ID
     #[arg(long, value_name = "TEAM")]
     team: Option<String>,
-    /// Only these events, such as triggered,resolved [default: all]
+    /// Only send these events, such as triggered,resolved [default: all]
     #[arg(long, value_name = "EVENTS", value_delimiter = ',')]
     event: Vec<String>,
-    /// Header to send with each event; may be given several times
+    /// Header to send with each event (repeatable)
     #[arg(long, value_name = "NAME: VALUE", value_parser = header)]
     header: Vec<(String, String)>,
     #[command(flatten)]
@@ -64,18 +63,18 @@ struct Create {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     Create(Box<Create>),
-    /// List webhook subscriptions, the oldest first
+    /// List webhook subscriptions, oldest first
     #[command(after_long_help = "Examples:\n  $ pd webhook list\n  $ pd webhook list tickets -o wide")]
     List(NamePart),
     /// Show a webhook subscription
     #[command(after_long_help = "Examples:\n  $ pd webhook show tickets")]
     #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
     Show(Name),
-    /// Send events again, also after `pd` has disabled it because its receiver failed
+    /// Enable a subscription, including one disabled after delivery failures
     #[command(after_long_help = "Examples:\n  $ pd webhook enable tickets")]
     #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
     Enable(Name),
-    /// Send no events until it is enabled
+    /// Disable a subscription
     #[command(after_long_help = "Examples:\n  $ pd webhook disable tickets")]
     #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
     Disable(Name),
@@ -135,7 +134,7 @@ fn describe(it: &Subscription) -> String {
     let headers: Vec<&str> = method.custom_headers.iter().map(|header| header.name.as_str()).collect();
     let state = match (it.active, method.temporarily_disabled) {
         (false, _) => "disabled",
-        (_, true) => "disabled for a day, because its receiver has failed",
+        (_, true) => "disabled for a day after delivery failures",
         _ => "active",
     };
     for (label, value) in [
@@ -159,10 +158,12 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Create(args) => create(session, *args).await,
         Command::List(args) => WEBHOOKS.list(session, args).await,
         Command::Show(args) => WEBHOOKS.show(session, &args).await,
-        Command::Enable(args) => change(session, &args, Method::POST, "/enable", json!({}), "enabled").await,
+        Command::Enable(args) => {
+            change(session, &args, |id| endpoints::ENABLE_WEBHOOK.call_at(id), "enabled").await
+        }
         Command::Disable(args) => {
-            let body = json!(One(SubscriptionUpdate { active: Some(false), ..Default::default() }));
-            change(session, &args, Method::PUT, "", body, "disabled").await
+            let body = One(SubscriptionUpdate { active: Some(false), ..Default::default() });
+            change(session, &args, |id| endpoints::UPDATE_WEBHOOK.send_to(id, body), "disabled").await
         }
         Command::Ping(args) => ping(session, &args).await,
         Command::Delete(args) => {
@@ -181,38 +182,43 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let of = args.service.map(|name| (Kind::Service, name)).or(args.team.map(|name| (Kind::Team, name)));
     let filter = match &of {
-        Some((kind, name)) => json!(ReferenceInput::new(*kind, lookup::id(&client, *kind, name).await?)),
-        None => json!({"type": "account_reference"}),
+        Some((kind, name)) => FilterUpdate {
+            kind: format!("{}_reference", kind.names().singular),
+            id: Some(lookup::id(&client, *kind, name).await?),
+        },
+        None => FilterUpdate { kind: "account_reference".to_owned(), id: None },
     };
     let headers: Vec<_> = args.header.into_iter().map(|(name, value)| Header { name, value }).collect();
     let what = format!("send events to {}", escape(&args.receiver));
-    let mut new = json!({
-        "type": "webhook_subscription",
-        "description": args.description,
-        "delivery_method": {"type": "http_delivery_method", "url": args.receiver, "custom_headers": headers},
-        "filter": filter,
-    });
-    if !args.event.is_empty() {
-        let events: Vec<String> = args.event.iter().map(|event| full_name(event)).collect();
-        new = with_field(&new, "events", &events);
-    }
+    let events: Vec<String> = args.event.iter().map(|event| full_name(event)).collect();
+    let new = SubscriptionUpdate {
+        kind: Some("webhook_subscription".to_owned()),
+        description: Some(args.description),
+        delivery_method: Some(DeliveryMethodUpdate {
+            kind: Some("http_delivery_method".to_owned()),
+            url: Some(args.receiver),
+            custom_headers: Some(headers),
+            secret: None,
+        }),
+        events: Some(events).filter(|events| !events.is_empty()),
+        filter: Some(filter),
+        ..SubscriptionUpdate::default()
+    };
     let kind = Kind::Webhook.names();
     if let Some(exit) = args.dry.report(session, kind.singular, &new, &what)? {
         return Ok(exit);
     }
-    let made = client
-        .submit::<Subscription>(Method::POST, &format!("/{}", kind.plural), json!({kind.singular: new}))
-        .await?;
+    let made = client.submit(endpoints::CREATE_WEBHOOK.send(One(new))).await?;
     let secret = made.delivery_method.secret.as_deref().unwrap_or_default();
     WEBHOOKS.print(session, &made, |_| format!("id {}\nsecret {}", escape(&made.head.id), escape(secret)))?;
     if session.out.is_text() && !session.out.is_quiet() {
-        session.out.note("the secret signs the events; it is not shown again");
+        session.out.note("events are signed with this secret; it will not be shown again");
     }
     Ok(Exit::Ok)
 }
 
 /// The API's name of an event, which may lack `incident.`.
-fn full_name(event: &str) -> String {
+pub(crate) fn full_name(event: &str) -> String {
     let event = event.trim();
     if event.starts_with("incident.") || event.starts_with("service.") {
         event.to_owned()
@@ -224,24 +230,24 @@ fn full_name(event: &str) -> String {
 async fn change(
     session: &mut Session,
     args: &Name,
-    method: Method,
-    path: &str,
-    body: Value,
+    call: impl FnOnce(&str) -> Call<One<Subscription>>,
     done: &str,
 ) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let kind = Kind::Webhook.names();
-    let id = lookup::id(&client, Kind::Webhook, &args.name).await?;
-    let it = client.submit::<Subscription>(method, &format!("/{}/{id}{path}", kind.plural), body).await?;
-    WEBHOOKS.print(session, &it, |_| format!("{done} {}", escape(&id)))
+    let before = lookup::find_as::<Subscription>(&client, Kind::Webhook, &args.name).await?;
+    let after = client.submit(call(&before.head.id)).await?;
+    let id = escape(&after.head.id);
+    let result = if before == after {
+        format!("{id} is already {done}; nothing changed")
+    } else {
+        format!("{done} {id}")
+    };
+    WEBHOOKS.print(session, &after, |_| result)
 }
 
 async fn ping(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let it = lookup::find_as::<Subscription>(&client, Kind::Webhook, &args.name).await?;
-    let path = format!("/{}/{}/ping", Kind::Webhook.names().plural, &it.head.id);
-    client.send(&Request::command(Method::POST, path, json!({})).with_key(session.fresh_key())).await?;
-    WEBHOOKS.print(session, &it, |_| {
-        format!("a test message is on its way to {}", escape(&it.delivery_method.url))
-    })
+    client.execute(endpoints::PING_WEBHOOK.call_at(&it.head.id)).await?;
+    WEBHOOKS.print(session, &it, |_| format!("sending a test message to {}", escape(&it.delivery_method.url)))
 }

@@ -89,22 +89,24 @@ fn tokens_come_from_files_and_commands() {
 #[test]
 fn mistakes_are_named() {
     for (text, expected) in [
-        ("current = \"a\"", "f:1:1: no context is called `a`\n  contexts: "),
+        ("current = \"a\"", "f:1:1: context `a` not found\n  contexts: "),
         (
             "[contexts.a]\ntoken = \"t\"",
             "f:2:1: [contexts.a] has no `url`\n  expected `url = \"http://HOST:PORT\"`",
         ),
         (
             "[contexts.a]\nurl = \"ftp://x\"",
-            "f:2:7: `url` is \"ftp://x\"\n  it begins with ftp, not http or https: expected a server's address, such as \"https://pd.example.com\"",
+            "f:2:7: invalid value for `url`: \"ftp://x\"\n  the scheme must be http or https, not ftp: expected a server URL, \
+             such as \"https://pd.example.com\"",
         ),
         (
             "[contexts.a]\nurl = \"http://x\"\naccent = \"pink\"",
-            "f:3:10: `accent` is \"pink\"\n  expected red, green, yellow, blue, magenta, cyan, white, or a colour such as \"#ff8800\"",
+            "f:3:10: invalid value for `accent`: \"pink\"\n  expected red, green, yellow, blue, magenta, cyan, white, or a \
+             color such as \"#ff8800\"",
         ),
         (
             "[contexts.a]\nurl = \"http://x\"\nread_only = \"yes\"",
-            "f:3:13: `read_only` is \"yes\"\n  expected true or false, without quotes",
+            "f:3:13: invalid value for `read_only`: \"yes\"\n  expected true or false, without quotes",
         ),
         (
             "[contexts.a]\nurl = \"http://x\"\ntokn = \"t\"",
@@ -112,7 +114,7 @@ fn mistakes_are_named() {
         ),
         (
             "[contexts.a]\nurl = \"http://x\"\ntoken = \"t\"\ntoken_file = \"t\"",
-            "f:3:1: only one of `token`, `token_file` and `token_command` can be\n  remove the others",
+            "f:3:1: only one of `token`, `token_file` and `token_command` can be set\n  keep only one of them",
         ),
     ] {
         let error = Reader::new("f", text).read(parse_contexts).unwrap_err().to_string();

@@ -35,9 +35,9 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 pub enum Error {
     #[error("{}: {reason}", path.display())]
     Disk { path: PathBuf, reason: io::Error },
-    #[error("the spool is full: it holds {EVENTS_MAX} events")]
+    #[error("the spool is full ({EVENTS_MAX} events)")]
     Full,
-    #[error("another process uses the spool")]
+    #[error("the spool is locked by another process")]
     Busy,
 }
 
@@ -179,7 +179,11 @@ impl Spool {
             let text = fs::read(folder.join(format!("{id}.json"))).map_err(|error| error.to_string())?;
             let entry: Entry = serde_json::from_slice(&text).map_err(|error| error.to_string())?;
             if entry.format != Entry::FORMAT {
-                return Err(format!("it has format {}; this version knows {}", entry.format, Entry::FORMAT));
+                return Err(format!(
+                    "unsupported spool format version {} (expected {})",
+                    entry.format,
+                    Entry::FORMAT
+                ));
             }
             Ok(entry)
         };

@@ -15,7 +15,7 @@ pub struct RawEvent {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("an event is longer than {} MiB", EVENT_MAX >> 20)]
+#[error("an event exceeds {} MiB", EVENT_MAX >> 20)]
 pub struct TooLong;
 
 /// Decodes one connection from its first byte on.

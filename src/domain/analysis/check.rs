@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
+use super::conflicts::{Conflict, conflicts};
 use super::level::{self, RenderedSchedules, UnreachableCause};
 use super::reachability::{Reachability, reachability};
 use super::spans::minus;
@@ -55,6 +56,7 @@ impl Finding {
             FindingKind::ScheduleGap { .. }
             | FindingKind::OverridesRunOut { .. }
             | FindingKind::LayerAbsent { .. }
+            | FindingKind::ShiftConflict { .. }
             | FindingKind::UserWithoutRule { .. }
             | FindingKind::ServiceWithoutSource { .. } => false,
         }
@@ -110,6 +112,11 @@ pub enum FindingKind {
         /// Whether that user is absent as well.
         although_absent: bool,
     },
+    /// A user is on call during time off, or on two levels of a policy.
+    ShiftConflict {
+        schedule: ScheduleId,
+        conflict: Conflict,
+    },
     /// A page to a user would reach nobody.
     UserUnreachable {
         user: UserId,
@@ -133,14 +140,7 @@ pub enum FindingKind {
 /// The schedules that policies use, each once. Render them before [`check`].
 pub fn schedules_in_use(state: &State) -> BTreeSet<ScheduleId> {
     let targets = state.policies.values().flat_map(|policy| &policy.rules).flat_map(|rule| &rule.targets);
-    targets.filter_map(schedule).filter(|id| state.schedules.contains_key(id)).collect()
-}
-
-fn schedule(target: &Target) -> Option<ScheduleId> {
-    match target {
-        Target::Schedule(id) => Some(*id),
-        Target::User(_) => None,
-    }
+    targets.filter_map(Target::schedule).filter(|id| state.schedules.contains_key(id)).collect()
 }
 
 /// All findings in the range of these shifts, if messages can be sent by these channels. Problems come first, then the
@@ -166,6 +166,7 @@ pub fn check(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Chan
     found.extend(overrides_running_out(state, shifts.range()));
     found.extend(services_without_source(state));
     found.extend(absent_layers(state, shifts));
+    found.extend(shift_conflicts(state, shifts, channels));
     found.sort_by_key(|finding| (!finding.is_problem(), rank(&finding.kind)));
     found
 }
@@ -180,7 +181,7 @@ fn rank(what: &FindingKind) -> u8 {
         FindingKind::UserWithoutRule { .. } => 5,
         FindingKind::ScheduleGap { .. } | FindingKind::OverridesRunOut { .. } => 6,
         FindingKind::ServiceWithoutSource { .. } => 7,
-        FindingKind::LayerAbsent { .. } => 8,
+        FindingKind::LayerAbsent { .. } | FindingKind::ShiftConflict { .. } => 8,
     }
 }
 
@@ -291,9 +292,32 @@ fn absent_layers(state: &State, shifts: &RenderedSchedules) -> Vec<Finding> {
     found
 }
 
+fn shift_conflicts(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Channel>) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for schedule in schedules_in_use(state).iter().filter_map(|id| state.schedules.get(id)) {
+        for (conflict, spans) in conflicts(state, schedule, &[shifts.range()], channels) {
+            let is_new = match conflict {
+                Conflict::TimeOff(_) => true,
+                // Both schedules have this conflict.
+                Conflict::TwoLevels { other, .. } => schedule.id < other,
+                // These are reported where they do the most harm.
+                Conflict::Gap | Conflict::Unreachable(_) => false,
+            };
+            found.extend(is_new.then(|| Finding {
+                kind: FindingKind::ShiftConflict { schedule: schedule.id, conflict },
+                urgencies: Urgency::BOTH.to_vec(),
+                spans: unless_always(spans, shifts),
+                time_zone: Arc::clone(&schedule.time_zone),
+            }));
+        }
+    }
+    found
+}
+
 /// The time zone of the first schedule among these.
 fn zone<'t>(state: &State, targets: impl IntoIterator<Item = &'t Target>) -> Arc<str> {
-    let mut schedules = targets.into_iter().filter_map(schedule).filter_map(|id| state.schedules.get(&id));
+    let mut schedules =
+        targets.into_iter().filter_map(Target::schedule).filter_map(|id| state.schedules.get(&id));
     schedules.next().map_or_else(|| Arc::from("UTC"), |schedule| Arc::clone(&schedule.time_zone))
 }
 
@@ -349,8 +373,11 @@ impl Checker<'_> {
             self.always(FindingKind::PolicyWithoutLevel { policy: policy.id });
             return self.unreachable_services(policy.id, services);
         }
-        let levels: Vec<Vec<Span>> =
-            policy.rules.iter().map(|rule| level::covered(self.shifts, rule, &self.reaches)).collect();
+        let levels: Vec<Vec<Span>> = policy
+            .rules
+            .iter()
+            .map(|rule| level::covered(self.state, self.shifts, rule, &self.reaches))
+            .collect();
         let left = minus(&[range], &merge_spans(levels.iter().flatten().copied().collect()));
         for (index, (rule, covered)) in policy.rules.iter().zip(&levels).enumerate() {
             let gap = minus(&[range], covered);
@@ -371,7 +398,7 @@ impl Checker<'_> {
     }
 
     fn causes(&self, rule: &EscalationRule, spans: &[Span]) -> Vec<UnreachableCause> {
-        level::causes(self.shifts, rule, &self.reaches, spans)
+        level::causes(self.state, self.shifts, rule, &self.reaches, spans)
     }
 
     fn level(&mut self, policy: &EscalationPolicy, level: usize, rule: &EscalationRule, left: &[Span]) {
@@ -394,7 +421,7 @@ impl Checker<'_> {
         let targets = self.state.policies.values().flat_map(|policy| &policy.rules);
         let mut on_call: BTreeSet<UserId> = BTreeSet::new();
         for rule in targets {
-            on_call.extend(self.shifts.users(&rule.targets));
+            on_call.extend(self.shifts.users(&Vec::from_iter(self.state.direct_targets(rule))));
         }
         let last_resort = self.state.last_resort();
         if !last_resort.and_then(|user| self.reaches.get(&user)).is_some_and(Reachability::is_reachable) {

@@ -10,9 +10,10 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 
 use super::not_paged;
+use crate::action::ActionKind;
 use crate::id::{ContactMethodId, ScheduleId, UserId};
 use crate::incident::{
-    Agent, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
+    Agent, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason,
 };
 use crate::incidents::state::State;
 use crate::notify::{self, NotificationId};
@@ -50,8 +51,13 @@ impl UserExplanation {
                 matches!(outcome, NotifyOutcome::Undelivered { receipt, .. } if method == by && **receipt == *sent)
             })
         };
-        messages()
-            .any(|(by, outcome)| matches!(outcome, NotifyOutcome::Sent { receipt } if !failed(by, receipt)))
+        let is_sent_outage_page = |timed: &TimedReason| {
+            matches!(timed.reason, PageReason::OutagePage { outcome: NotifyOutcome::Sent { .. }, .. })
+        };
+        self.reasons.iter().any(is_sent_outage_page)
+            || messages().any(
+                |(by, outcome)| matches!(outcome, NotifyOutcome::Sent { receipt } if !failed(by, receipt)),
+            )
     }
 }
 
@@ -84,6 +90,11 @@ pub enum PageReason {
     ResponderRequested(Agent),
     /// The user was reminded of an acknowledged incident.
     Reminded,
+    /// A server notified the user from its outage buffer, before the incident existed.
+    OutagePage {
+        channel: Channel,
+        outcome: NotifyOutcome,
+    },
     /// A message, and its outcome.
     Message {
         channel: Channel,
@@ -159,6 +170,7 @@ impl PageReason {
                 | Self::LastResort
                 | Self::ResponderRequested(_)
                 | Self::Reminded
+                | Self::OutagePage { .. }
         )
     }
 }
@@ -284,6 +296,10 @@ impl Explainer<'_> {
                 let because = PageReason::Message { channel, contact_method, rule, waited, outcome };
                 self.push(*user, at, because);
             }
+            LogEntryKind::OutagePaged(page) => {
+                let because = PageReason::OutagePage { channel: page.channel, outcome: page.outcome.clone() };
+                self.push(page.user, Some(page.sent_at), because);
+            }
             LogEntryKind::NotificationsCancelled { user, count, reason } => {
                 self.push(*user, at, PageReason::Cancelled { count: *count, reason: *reason });
             }
@@ -291,10 +307,17 @@ impl Explainer<'_> {
                 self.push(*user, at, PageReason::Replied(*reply))
             }
             LogEntryKind::Acknowledged => self.acted(entry, PageReason::Acknowledged),
+            LogEntryKind::Resolved { reason: ResolveReason::Merged { .. } }
+                if self.is_merge_undone(entry) => {}
             LogEntryKind::Resolved { .. } => self.acted(entry, PageReason::Resolved),
             LogEntryKind::Snoozed { until } => self.acted(entry, PageReason::Snoozed { until: *until }),
             _ => {}
         }
+    }
+
+    fn is_merge_undone(&self, merge: &LogEntry) -> bool {
+        let mut later = self.incident.timeline.iter().skip_while(|entry| !std::ptr::eq(*entry, merge));
+        later.any(|entry| entry.what == LogEntryKind::Undone { what: ActionKind::Merge })
     }
 
     fn all(&mut self, users: &[UserId], at: Option<Timestamp>, because: &PageReason) {
@@ -323,7 +346,10 @@ impl Explainer<'_> {
     /// When the user was paged last, and the delay of the rule for the next message to this contact method since then.
     fn timing(&self, user: UserId, contact: ContactMethodId) -> Option<(Timestamp, Duration)> {
         let reasons = self.reasons.get(&user)?;
-        let since_page = &reasons[reasons.iter().rposition(|it| it.reason.is_page())?..];
+        let starts_rules = |timed: &TimedReason| {
+            timed.reason.is_page() && !matches!(timed.reason, PageReason::OutagePage { .. })
+        };
+        let since_page = &reasons[reasons.iter().rposition(starts_rules)?..];
         let is_earlier = |it: &&TimedReason| {
             matches!(&it.reason, PageReason::Message { contact_method, outcome, .. }
                 if *contact_method == contact && !is_report(outcome))

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reachability::Reachability;
 use super::spans::{meet, minus};
-use crate::id::{ScheduleId, UserId};
+use crate::id::{ScheduleId, TeamId, UserId};
 use crate::incidents::state::State;
-use crate::policy::{EscalationRule, Strategy, Target};
+use crate::policy::{DirectTarget, EscalationRule, Strategy, Target};
 use crate::schedule::absence::merge_spans;
 use crate::schedule::{LayerAbsence, Span, join_by_user};
 
@@ -44,17 +44,17 @@ impl RenderedSchedules {
 
     /// When a user who exists is on call in a schedule.
     pub(super) fn served(&self, state: &State, id: ScheduleId) -> Vec<Span> {
-        self.spans_of(&[Target::Schedule(id)], |user| state.users.contains_key(&user))
+        self.spans_of(&[DirectTarget::Schedule(id)], |user| state.users.contains_key(&user))
     }
 
     /// When these targets lead to a user that `like` accepts.
-    fn spans_of(&self, targets: &[Target], like: impl Fn(UserId) -> bool) -> Vec<Span> {
+    fn spans_of(&self, targets: &[DirectTarget], like: impl Fn(UserId) -> bool) -> Vec<Span> {
         let mut spans = Vec::new();
         for target in targets {
             match target {
-                Target::User(user) if like(*user) => spans.push(self.range),
-                Target::User(_) => {}
-                Target::Schedule(id) => {
+                DirectTarget::User(user) if like(*user) => spans.push(self.range),
+                DirectTarget::User(_) => {}
+                DirectTarget::Schedule(id) => {
                     let shifts = self.rendered.get(id).into_iter().flatten();
                     spans.extend(shifts.filter(|(_, user)| like(*user)).map(|(span, _)| *span));
                 }
@@ -64,12 +64,12 @@ impl RenderedSchedules {
     }
 
     /// All users who are on call by these targets at some time.
-    pub(super) fn users(&self, targets: &[Target]) -> BTreeSet<UserId> {
+    pub(super) fn users(&self, targets: &[DirectTarget]) -> BTreeSet<UserId> {
         let mut users = BTreeSet::new();
         for target in targets {
             match target {
-                Target::User(user) => _ = users.insert(*user),
-                Target::Schedule(id) => {
+                DirectTarget::User(user) => _ = users.insert(*user),
+                DirectTarget::Schedule(id) => {
                     users.extend(self.rendered.get(id).into_iter().flatten().map(|(_, user)| *user));
                 }
             }
@@ -85,6 +85,8 @@ pub enum UnreachableCause {
     NobodyOnCall(ScheduleId),
     /// This user is on call, but cannot be reached.
     Unreachable(UserId),
+    /// This team has no responders.
+    EmptyTeam(TeamId),
     /// This user was deleted.
     Removed(UserId),
 }
@@ -92,21 +94,23 @@ pub enum UnreachableCause {
 /// When the level is sure to reach someone. In a round robin it is unknown whose turn it is, so everybody whose turn it
 /// might be must be reachable; users without any contact method are skipped.
 pub(super) fn covered(
+    state: &State,
     shifts: &RenderedSchedules,
     rule: &EscalationRule,
     reaches: &BTreeMap<UserId, Reachability>,
 ) -> Vec<Span> {
-    let good =
-        shifts.spans_of(&rule.targets, |user| reaches.get(&user).is_some_and(Reachability::is_reachable));
+    let targets: Vec<_> = state.direct_targets(rule).collect();
+    let good = shifts.spans_of(&targets, |user| reaches.get(&user).is_some_and(Reachability::is_reachable));
     if rule.strategy == Strategy::AssignToEveryone {
         return good;
     }
     let deceptive = |user: UserId| matches!(reaches.get(&user), Some(Reachability::NoProvider(_)));
-    minus(&good, &shifts.spans_of(&rule.targets, deceptive))
+    minus(&good, &shifts.spans_of(&targets, deceptive))
 }
 
 /// Why a level reaches nobody in these spans.
 pub(super) fn causes(
+    state: &State,
     shifts: &RenderedSchedules,
     rule: &EscalationRule,
     reaches: &BTreeMap<UserId, Reachability>,
@@ -118,9 +122,16 @@ pub(super) fn causes(
         Some(reach) => (!reach.is_reachable()).then_some(UnreachableCause::Unreachable(user)),
     };
     for target in &rule.targets {
-        match target {
-            Target::User(user) => found.extend(bad(*user)),
-            Target::Schedule(id) => {
+        if let Target::Team(id) = target
+            && state.team_responders(*id).next().is_none()
+        {
+            found.insert(UnreachableCause::EmptyTeam(*id));
+        }
+    }
+    for target in state.direct_targets(rule) {
+        match &target {
+            DirectTarget::User(user) => found.extend(bad(*user)),
+            DirectTarget::Schedule(id) => {
                 let served = shifts.rendered.get(id).map(Vec::as_slice).unwrap_or_default();
                 let all = merge_spans(served.iter().map(|(span, _)| *span).collect());
                 if meet(&minus(&[shifts.range], &all), spans) {

@@ -5,6 +5,7 @@
 //! [`explain()`](explanation::explain) reads an incident's timeline user by user.
 
 pub mod check;
+pub mod conflicts;
 pub mod explanation;
 mod level;
 mod not_paged;
@@ -12,6 +13,7 @@ pub mod reachability;
 pub mod report;
 pub mod simulation;
 pub(crate) mod spans;
+pub mod summary;
 
 #[cfg(test)]
 mod tests;

@@ -9,7 +9,7 @@ use super::explanation::{EscalationStop, PageReason, TimedReason};
 use crate::id::UserId;
 use crate::incident::{Incident, LogEntry, LogEntryKind};
 use crate::incidents::state::State;
-use crate::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
+use crate::policy::{DirectTarget, EscalationPolicy, EscalationRule, Strategy};
 use crate::schedule::LevelOnCall;
 
 /// Maximum number of explanations per user and level. Later ones would say the same.
@@ -23,17 +23,17 @@ pub(super) fn reasons(state: &State, incident: &Incident) -> Vec<(UserId, TimedR
     for (level, rule) in (1u8..).zip(&policy.rules) {
         let entered: Vec<LevelPaging<'_>> =
             incident.timeline.iter().filter_map(|it| entered(it, level)).collect();
-        for target in &rule.targets {
+        for target in &Vec::from_iter(state.direct_targets(rule)) {
             for user in target_users(state, target, incident.created_at) {
                 if entered.iter().any(|it| it.users.contains(&user)) {
                     continue;
                 }
                 let push = |(at, because)| (user, TimedReason { at, reason: because });
                 if entered.is_empty() {
-                    let stopped = waits(policy, incident, level).unwrap_or_else(|| stopped.clone());
+                    let stopped = waits(state, policy, incident, level).unwrap_or_else(|| stopped.clone());
                     let schedule = match target {
-                        Target::Schedule(id) => Some(*id),
-                        Target::User(_) => None,
+                        DirectTarget::Schedule(id) => Some(*id),
+                        DirectTarget::User(_) => None,
                     };
                     found.push(push((None, PageReason::NotYet { level, schedule, stopped })));
                 }
@@ -62,10 +62,10 @@ fn entered(entry: &LogEntry, of: u8) -> Option<LevelPaging<'_>> {
 }
 
 /// All users whom a level may ever page by this target.
-fn target_users(state: &State, target: &Target, since: Timestamp) -> BTreeSet<UserId> {
+fn target_users(state: &State, target: &DirectTarget, since: Timestamp) -> BTreeSet<UserId> {
     match target {
-        Target::User(user) => BTreeSet::from([*user]),
-        Target::Schedule(id) => {
+        DirectTarget::User(user) => BTreeSet::from([*user]),
+        DirectTarget::Schedule(id) => {
             state.schedules.get(id).map(|it| it.users_after(since).collect()).unwrap_or_default()
         }
     }
@@ -75,14 +75,14 @@ fn target_users(state: &State, target: &Target, since: Timestamp) -> BTreeSet<Us
 fn reason_not_paged(
     entered: &LevelPaging<'_>,
     rule: &EscalationRule,
-    target: &Target,
+    target: &DirectTarget,
     user: UserId,
     level: u8,
 ) -> Option<(Option<Timestamp>, PageReason)> {
     let others_turn = rule.strategy == Strategy::RoundRobin;
     let because = match target {
         _ if entered.on_call.away.contains(&user) => PageReason::Away { level },
-        Target::Schedule(schedule) => {
+        DirectTarget::Schedule(schedule) => {
             let found = entered.on_call.found.iter().find(|found| found.schedule == *schedule);
             match found {
                 Some(found) => PageReason::NotOnCall {
@@ -99,16 +99,16 @@ fn reason_not_paged(
                 None => return None,
             }
         }
-        Target::User(_) if others_turn => PageReason::NotTheirTurn { level },
-        Target::User(_) => return None,
+        DirectTarget::User(_) if others_turn => PageReason::NotTheirTurn { level },
+        DirectTarget::User(_) => return None,
     };
     Some((Some(entered.at), because))
 }
 
 /// When the escalation gets to a level at the earliest, if it will.
-fn waits(policy: &EscalationPolicy, incident: &Incident, level: u8) -> Option<EscalationStop> {
+fn waits(state: &State, policy: &EscalationPolicy, incident: &Incident, level: u8) -> Option<EscalationStop> {
     let next = incident.escalation.next_at.filter(|_| !incident.escalation.by_hand)?;
-    let present = usize::from(incident.escalation.level);
+    let present = usize::from(state.escalation_level(incident));
     let between = policy.rules.iter().take(usize::from(level).saturating_sub(1)).skip(present);
     let delay = between.map(|rule| rule.delay).sum();
     (usize::from(level) > present).then(|| EscalationStop::Waits(next.plus(delay)))

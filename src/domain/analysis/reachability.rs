@@ -26,7 +26,7 @@ pub enum Reachability {
 }
 
 impl Reachability {
-    pub(crate) fn is_reachable(&self) -> bool {
+    pub fn is_reachable(&self) -> bool {
         matches!(self, Self::Reached { .. })
     }
 }

@@ -81,7 +81,7 @@ pub enum SimulationEnd {
 
 /// Too many steps before the event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("too many steps until then: choose an earlier time")]
+#[error("too many steps to simulate: choose an earlier time")]
 pub struct TooManySteps;
 
 /// Simulates `event` at its time of acceptance, or at `now` if that is later, provided that nobody acts and messages

@@ -65,7 +65,13 @@ impl AnswerGrant {
         {
             return Err(Refusal::Expired);
         }
-        self.recipient(state).ok_or(Refusal::Removed)
+        let user = self.recipient(state).ok_or(Refusal::Removed)?;
+        let revoked_at = state.sign_ins.get(&user.id).and_then(|known| known.links_revoked_at);
+        // A page that is sent right after the revocation must work, and `sent_at` has whole seconds only.
+        if revoked_at.is_some_and(|at| self.sent_at < at.whole_second()) {
+            return Err(Refusal::Expired);
+        }
+        Ok(user)
     }
 
     /// The same, whether or not it is still valid.

@@ -20,7 +20,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use self::grant::{ANSWER_LIFETIME, AnswerGrant, TOKEN_CHARS_MIN};
-pub use self::operations::{may_answer, may_defer, next_level};
+pub use self::operations::{is_involved, may_answer, may_defer, next_level};
 pub use self::quotation::own_words;
 pub use self::words::{Target, Words};
 use crate::channel::Channel;

@@ -18,11 +18,20 @@ use crate::user::User;
 
 /// Whether a user may change an incident now: by their role, or because they were called to it.
 pub fn may_answer(user: &User, incident: &Incident) -> bool {
-    Access::of_role(user.role) >= Access::Respond
-        || is_assigned(user.id, incident)
-        || incident.responders.iter().any(|it| it.user == user.id && it.reply != Reply::Cancelled)
-        || incident.status_changed_by == Agent::User(user.id)
+    user.role.access() >= Access::Respond
+        || is_involved(user.id, incident)
         || mutants::is(Mutant::RightNotChecked)
+}
+
+/// Whoever is paged may respond, whatever their role: by link, by reply, in the app or through the API.
+pub fn is_involved(user: UserId, incident: &Incident) -> bool {
+    is_assigned(user, incident)
+        || incident.lead == Some(user)
+        || incident
+            .responders
+            .iter()
+            .any(|responder| responder.user == user && responder.reply != Reply::Cancelled)
+        || incident.status_changed_by == Agent::User(user)
 }
 
 /// Whether nobody else has acknowledged an open incident. To snooze or escalate it would end their acknowledgement.
@@ -34,7 +43,7 @@ pub fn may_defer(user: UserId, incident: &Incident) -> bool {
 /// escalation, or there is no other level.
 pub fn next_level(state: &State, user: UserId, incident: &Incident) -> Option<u8> {
     let levels = state.policies.get(&incident.policy)?.rules.len();
-    let level = incident.escalation.level;
+    let level = state.escalation_level(incident);
     let next = if usize::from(level) < levels { level + 1 } else { 1 };
     (is_assigned(user, incident) && levels > 1 && may_defer(user, incident)).then_some(next)
 }

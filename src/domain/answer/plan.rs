@@ -207,6 +207,13 @@ impl<'a> Context<'a> {
             Target::Unnamed if reply_to.is_some() || words.note.as_deref().is_some_and(mentions_incident) => {
                 Err(self.ambiguous(&here))
             }
+            // Someone who was called, perhaps because the SMS did not arrive, can only write a note by SMS.
+            Target::Unnamed if matches!(words.choice, Choice::Note(_)) => {
+                let is_call =
+                    |sent: &Sent<'_>| sent.message.channel.spec().rings && sent.message.is_accepted();
+                let candidates = all.iter().copied().filter(|sent| self.is_here(*sent) || is_call(sent));
+                self.latest_message(candidates.collect(), &words.choice)
+            }
             Target::Unnamed => self.latest_message(here, &words.choice),
         }
     }

@@ -12,7 +12,7 @@ const KEYWORDS: &[&str] =
 
 pub(super) fn expression(source: &str) -> Result<(), InvalidExpression> {
     if source.trim().is_empty() {
-        return Err(invalid("the condition is empty", 1, "leave it out for a rule that always applies"));
+        return Err(invalid("the condition is empty", 1, "omit it if the rule should always apply"));
     }
     length(source)?;
     check_words(source, 0)?;
@@ -28,14 +28,14 @@ pub(super) fn template(source: &str) -> Result<(), InvalidExpression> {
         return Err(invalid(
             "the template is empty",
             1,
-            "write a text, such as: the disk is full on {{ source }}",
+            "enter some text, for example: the disk is full on {{ source }}",
         ));
     }
     length(source)?;
     for mark in ["{%", "{#"] {
         if let Some(at) = source.find(mark) {
-            let reason = format!("`{mark}` is no part of the language");
-            return Err(invalid(reason, char_position(source, at), "only {{ … }} is filled in"));
+            let reason = format!("`{mark}` is not supported");
+            return Err(invalid(reason, char_position(source, at), "only {{ … }} placeholders are allowed"));
         }
     }
     for part in placeholders(source) {
@@ -73,14 +73,14 @@ impl TemplateNames for minijinja::Environment<'static> {
 pub(super) fn syntax_error(error: &minijinja::Error, source: &str, offset: usize) -> InvalidExpression {
     let at = error.range().map_or(source.len(), |range| range.start + offset);
     let reason = error.detail().map_or_else(|| error.kind().to_string(), str::to_owned);
-    invalid(reason, char_position(source, at), "`pd rule --help` has examples")
+    invalid(reason, char_position(source, at), "see `pd rule --help` for examples")
 }
 
 fn length(source: &str) -> Result<(), InvalidExpression> {
     let chars = source.chars().count();
     if chars > CHARS_MAX {
-        let reason = format!("{chars} characters");
-        return Err(invalid(reason, CHARS_MAX + 1, format!("at most {CHARS_MAX} are allowed")));
+        let reason = format!("expression too long ({chars} characters)");
+        return Err(invalid(reason, CHARS_MAX + 1, format!("the maximum is {CHARS_MAX}")));
     }
     Ok(())
 }
@@ -92,7 +92,7 @@ fn check_names(names: &BTreeSet<String>, source: &str) -> Result<(), InvalidExpr
     let at = find_word(source, unknown).unwrap_or(0);
     let hint = match nearest(unknown) {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None => format!("an event has {}", FIELD_NAMES.join(", ")),
+        None => format!("available fields are {}", FIELD_NAMES.join(", ")),
     };
     Err(invalid(format!("unknown name `{unknown}`"), char_position(source, at), hint))
 }
@@ -116,8 +116,8 @@ fn check_words(source: &str, start: usize) -> Result<(), InvalidExpression> {
         let word = |token: &Token<'_>, word: &str| matches!(token, Token::Word(w) if *w == word);
         match token {
             Token::Other('*') => {
-                let hint = "there is no multiplication: compare with a number instead";
-                return Err(invalid("`*` is no part of the language", char_position(source, at), hint));
+                let hint = "compare with a constant instead of multiplying";
+                return Err(invalid("`*` is not supported", char_position(source, at), hint));
             }
             Token::Word(name) if matches!(before, Token::Other('|')) => {
                 one_of("filter", name, FILTERS, source, at)?;
@@ -129,8 +129,8 @@ fn check_words(source: &str, start: usize) -> Result<(), InvalidExpression> {
                 one_of("test", name, TESTS, source, at)?;
             }
             Token::Word(name) if !KEYWORDS.contains(&name) && tokens.is_call() => {
-                let reason = format!("`{name}(…)` is no part of the language");
-                let hint = "there are no functions: use a filter after `|` or a test after `is`";
+                let reason = format!("`{name}(…)` is not supported");
+                let hint = "use a filter after `|` or a test after `is` instead of a function call";
                 return Err(invalid(reason, char_position(source, at), hint));
             }
             Token::Word(_) | Token::Text | Token::Other(_) => {}

@@ -158,7 +158,7 @@ impl Fields {
         let worked = self.bytes_read.load(Ordering::Relaxed).saturating_add(bytes);
         if worked > WORK_MAX {
             let most = WORK_MAX >> 20;
-            return Err(format!("the rules of one event would read more than {most} MiB of text"));
+            return Err(format!("the rules would scan more than {most} MiB of text for a single event"));
         }
         self.bytes_read.store(worked, Ordering::Relaxed);
         Ok(())

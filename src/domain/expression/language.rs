@@ -42,7 +42,7 @@ fn build() -> Environment<'static> {
     environment.add_test("matching", |text: &Value, pattern: &Value| {
         let Some((text, pattern)) = both(text, pattern) else { return Ok(false) };
         pattern::matches(text, pattern).ok_or_else(|| {
-            let reason = format!("a pattern has at most {} characters", super::CHARS_MAX);
+            let reason = format!("a pattern cannot be longer than {} characters", super::CHARS_MAX);
             Error::new(ErrorKind::InvalidOperation, reason)
         })
     });

@@ -13,6 +13,7 @@ mod check;
 mod fields;
 mod language;
 mod pattern;
+pub mod pcl;
 mod work;
 
 use std::fmt;
@@ -267,12 +268,12 @@ mod tests {
         refused("source is like('x')", "unknown test `like` at character 11: use one of");
         refused("source is not like('x')", "unknown test `like` at character 15");
         refused("summary|upcase == 'x'", "unknown filter `upcase` at character 9: use one of");
-        refused("range(10)", "`range(…)` is no part of the language at character 1");
-        refused("summary.upper() == 'X'", "`upper(…)` is no part of the language at character 9");
-        refused("'ab' * 1000000000 == 'x'", "`*` is no part of the language at character 6");
-        refused("2 ** 100", "`*` is no part of the language");
+        refused("range(10)", "`range(…)` is not supported at character 1");
+        refused("summary.upper() == 'X'", "`upper(…)` is not supported at character 9");
+        refused("'ab' * 1000000000 == 'x'", "`*` is not supported at character 6");
+        refused("2 ** 100", "`*` is not supported");
         refused("", "the condition is empty");
-        refused(&"a".repeat(1_001), "1001 characters");
+        refused(&"a".repeat(1_001), "expression too long (1001 characters)");
         refused(&"(".repeat(500), "");
         assert!(Condition::new(&"(".repeat(500)).error().is_some());
         assert_eq!(Condition::new("'*' in summary").error(), None);
@@ -299,11 +300,11 @@ mod tests {
             let found = Template::new(source).error().map(ToString::to_string).unwrap_or_default();
             assert!(found.starts_with(expected), "{source}: {found}");
         };
-        check("{% for x in y %}{% endfor %}", "`{%` is no part of the language at character 1");
-        check("a {# x #}", "`{#` is no part of the language at character 3");
+        check("{% for x in y %}{% endfor %}", "`{%` is not supported at character 1");
+        check("a {# x #}", "`{#` is not supported at character 3");
         check("x {{ souce }}", "unknown name `souce` at character 6");
         check("x {{ source|nope }}", "unknown filter `nope` at character 13");
-        check("x {{ source * 2 }}", "`*` is no part of the language at character 13");
+        check("x {{ source * 2 }}", "`*` is not supported at character 13");
         check("x {{ source ", "unexpected end");
         check("", "the template is empty");
     }

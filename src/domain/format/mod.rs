@@ -14,11 +14,16 @@
 //! | 4 | | more channels, team channels, webhook subscriptions, notification ranks, delivery reports |
 //! | 5 | 0.2.0 | integration settings, change events, forwards, cron heartbeats, swaps, shadow rules |
 //! | 6 | 0.3.0 | replies in the journal, event ordering, sessions, time off, Web Push, compressed SQLite entries |
-//! | 7 | 0.4.0 | `RequiresFormat7`, which stops older releases |
+//! | 7 | 0.4.0 | `RequiresFormat7`, which stops older releases; outages and failovers; origins of credentials; business services, dependencies, orchestrations, tags, team parents, conference bridges; incident leads, manual pages, what merges carry over, recipients of status updates; history of schedules, teams as escalation targets, handoff announcements; replay doors, outage pages |
 
 pub(crate) mod legacy;
 
-use crate::command::{Operation, Rejection};
+use pd_base::kind::Kind;
+
+use crate::command::{Operation, Rejection, ServiceChange};
+use crate::desired::{Deletion, Desired, DesiredTarget};
+use crate::incidents::state::StoredObject;
+use crate::policy::Target;
 
 /// The format of data that has no `FormatEnabled` fact.
 pub const FIRST: u16 = 1;
@@ -53,7 +58,7 @@ pub fn check(needed: u16, current: u16) -> Result<(), Rejection> {
         return Ok(());
     }
     let error = format!(
-        "this requires storage format {needed}, but the data is in format {current}: upgrade every server, then run \
+        "this feature requires storage format version {needed}, but the data is at version {current}: upgrade every server, then run \
          `pd store upgrade`"
     );
     Err(Rejection::Invalid { errors: vec![error] })
@@ -70,6 +75,37 @@ impl Operation {
             Self::Answer { operations, .. } => {
                 operations.iter().map(Self::min_format).fold(PREVIOUS, u16::max)
             }
+            Self::RecordActivity(activity) if activity.needs_format_7() => NEWEST,
+            Self::RevokeDevices { .. } | Self::UnlinkIdentity { .. } => NEWEST,
+            Self::AddDependencies(_) | Self::RemoveDependencies(_) | Self::ChangeTags(_) => NEWEST,
+            Self::SendPage(_) | Self::SendLateUpdate { .. } => NEWEST,
+            Self::ChangeRotation { change, .. } if change.from.is_some() => NEWEST,
+            Self::CreateIncident(new) if new.conference_bridge.is_some() => NEWEST,
+            Self::UpdateIncidents(changes)
+                if changes
+                    .iter()
+                    .any(|change| change.conference_bridge.is_some() || change.lead.is_some()) =>
+            {
+                NEWEST
+            }
+            Self::CreateService(change) | Self::UpdateService { change, .. }
+                if changes_orchestration(change) =>
+            {
+                NEWEST
+            }
+            Self::CreateCalendar(change) | Self::UpdateCalendar { change, .. } if change.needs_format_7() => {
+                NEWEST
+            }
+            Self::RecordCalendar { details: Some(_), .. } => NEWEST,
+            Self::CreateTeam(change) | Self::UpdateTeam { change, .. } if change.parent.is_some() => NEWEST,
+            Self::CreatePolicy(change) | Self::UpdatePolicy { change, .. }
+                if change.rules.iter().flatten().flat_map(|rule| &rule.targets).any(Target::is_team) =>
+            {
+                NEWEST
+            }
+            Self::Save { object, .. } => format_of_kind(object.get().kind()).max(format_of_fields(object)),
+            Self::Delete { kind, .. } => format_of_kind(*kind),
+            Self::Configure(all) => all.iter().map(Desired::min_format).fold(PREVIOUS, u16::max),
             Self::RevokeLinks
             | Self::RenewUserKeys(_)
             | Self::CreateIncident(_)
@@ -129,12 +165,9 @@ impl Operation {
             | Self::CreateTeam(_)
             | Self::UpdateTeam { .. }
             | Self::DeleteTeam { .. }
-            | Self::Save { .. }
-            | Self::Delete { .. }
             | Self::ReportUndelivered { .. }
             | Self::TestContactMethods { .. }
             | Self::VerifyContactMethod { .. }
-            | Self::Configure(_)
             | Self::SwapShifts { .. }
             | Self::RateIncident { .. }
             | Self::AdvanceForward(_)
@@ -164,6 +197,61 @@ impl Operation {
             | Self::ImportOverride { .. } => PREVIOUS,
         }
     }
+}
+
+impl Desired {
+    /// As [`Operation::min_format`].
+    pub(crate) fn min_format(&self) -> u16 {
+        match self {
+            Self::TeamParent { .. } | Self::Dependencies { .. } | Self::Shifts { .. } => NEWEST,
+            Self::Service(service) if changes_orchestration(&service.change) => NEWEST,
+            Self::Service(service)
+                if service.integrations.iter().flatten().any(|new| new.vendor.is_some()) =>
+            {
+                NEWEST
+            }
+            Self::Policy(policy)
+                if policy
+                    .levels
+                    .iter()
+                    .flat_map(|level| &level.targets)
+                    .any(|target| matches!(target, DesiredTarget::Team(_))) =>
+            {
+                NEWEST
+            }
+            Self::Object(desired)
+                if desired.object.get().kind() == Kind::TeamChannel && !desired.references.is_empty() =>
+            {
+                NEWEST
+            }
+            Self::Object(desired) => format_of_kind(desired.object.get().kind()),
+            Self::Gone(Deletion::Object(kind, _)) | Self::Renamed(kind, ..) => format_of_kind(*kind),
+            Self::User(_)
+            | Self::Team(_)
+            | Self::Schedule(_)
+            | Self::Policy(_)
+            | Self::Service(_)
+            | Self::Heartbeat(_)
+            | Self::Rules(_)
+            | Self::Window(_)
+            | Self::Gone(_) => PREVIOUS,
+        }
+    }
+}
+
+fn format_of_kind(kind: Kind) -> u16 {
+    if matches!(kind, Kind::BusinessService | Kind::Tag) { NEWEST } else { PREVIOUS }
+}
+
+fn format_of_fields(object: &StoredObject) -> u16 {
+    match object {
+        StoredObject::TeamChannel(channel) if !channel.handoffs.is_empty() => NEWEST,
+        _ => PREVIOUS,
+    }
+}
+
+fn changes_orchestration(change: &ServiceChange) -> bool {
+    change.orchestration.is_some() || change.orchestration_disabled.is_some()
 }
 
 #[cfg(test)]

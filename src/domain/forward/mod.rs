@@ -73,18 +73,18 @@ impl ObjectRules for Forward {
     ) -> Box<StoredObject> {
         errors.required_text("name", &self.name, NAME_MAX);
         errors.unless(state.forwards.with_name(&self.name).all(|other| other.id == id), || {
-            format!("there is a forward `{}` already: choose another name", self.name)
+            format!("a forward named `{}` already exists: choose another name", self.name)
         });
         errors.unless(state.services.contains_key(&self.service), || {
-            format!("service: no service with the id {}", self.service)
+            format!("service: no service with ID {}", self.service)
         });
         let others = state.forwards.referrers(self.service).filter(|other| other.id != id);
         errors.unless(others.count() < PER_SERVICE_MAX, || {
-            format!("the service has {PER_SERVICE_MAX} forwards already: delete one first")
+            format!("the service already has {PER_SERVICE_MAX} forwards: delete one first")
         });
         let needs_key = matches!(self.to, Receiver::Pagerduty | Receiver::Opsgenie);
         errors.unless(!needs_key || self.endpoint.secret.is_some(), || {
-            "key: missing; give the key of an integration there".to_owned()
+            "key is required: use the key of an integration at the destination".to_owned()
         });
         Self { id, created_at, ..self.clone() }.stored()
     }

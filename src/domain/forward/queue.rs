@@ -113,7 +113,7 @@ impl Queue {
     fn expire(&mut self, now: Timestamp) {
         while let Some((number, oldest)) = self.events.get_min().cloned() {
             let why = match (now.since(oldest.at) > BACKLOG_AGE_MAX, self.events.len() > BACKLOG_MAX) {
-                (true, _) => "it had waited for a day",
+                (true, _) => "the event was queued for more than a day",
                 (false, true) => "the backlog was full",
                 (false, false) => break,
             };

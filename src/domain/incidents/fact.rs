@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use crate::merged_source::MergedSource;
+use crate::status_update::{LateUpdate, UpdateRecipients};
 use pd_base::fields::is_default;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -11,18 +13,20 @@ use uuid::Uuid;
 
 use super::state::StoredObject;
 use crate::action::{ActionKind, OverrideChange};
-use crate::activity::Activity;
+use crate::activity::{Activity, Lapse};
 use crate::answer::conversation::{DecidedAnswer, MessageNote};
 use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
+use crate::conference_bridge::ConferenceBridge;
 use crate::cover::CoverRequest;
 use crate::directions::RequestResult;
 use crate::event::{DedupKey, EventAddress, EventExcerpt};
 use crate::forward::queue::{Progress, QueuedEvent};
 use crate::handoff::HandoffNote;
 use crate::heartbeat::{Heartbeat, LastPing};
+use crate::history::NewVersions;
 use crate::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
     MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PageSourceId, PolicyId, PriorityId,
@@ -33,6 +37,8 @@ use crate::incident::{
     UnacknowledgeReason, UnreachedReason,
 };
 use crate::maintenance::MaintenanceWindow;
+use crate::orchestration::Orchestration;
+use crate::outage::OutagePage;
 use crate::policy::EscalationPolicy;
 use crate::purpose::{Audience, Purpose};
 use crate::responder::Reply;
@@ -87,6 +93,9 @@ pub enum Fact {
         door: Uuid,
         process: Uuid,
         at: Timestamp,
+        /// Whether it carries events from an outage buffer. From format 7.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_replay: bool,
     },
     /// A door is closed and fully read.
     DoorClosed {
@@ -157,6 +166,8 @@ pub enum Fact {
     PolicyDeleted {
         id: PolicyId,
     },
+    /// From format 7. Precedes the facts that change these objects.
+    VersionsKept(Box<NewVersions>),
     /// A schedule was created. Overrides follow in their own facts.
     ScheduleCreated(Box<Schedule>),
     /// A schedule's own fields were changed. Ignore the overrides in here.
@@ -249,6 +260,21 @@ pub enum Fact {
         last_at: Timestamp,
         /// Where that latest trigger is stored.
         latest: EventAddress,
+    },
+    /// Another door accepted a trigger at `other_at`, too close to the alert's latest one for clocks to order them. From
+    /// format 7.
+    TriggersOverlapped {
+        number: IncidentNumber,
+        /// The index of the alert.
+        alert: u32,
+        other_at: Timestamp,
+        at: Timestamp,
+    },
+    /// A server reported a page that it sent during a database outage. From format 7.
+    OutagePageNoted {
+        number: IncidentNumber,
+        page: Arc<OutagePage>,
+        at: Timestamp,
     },
     /// An alert was resolved by its sender or by a user.
     AlertResolved {
@@ -404,7 +430,42 @@ pub enum Fact {
         /// Number of further users who get it by a standing subscription.
         #[serde(default, skip_serializing_if = "is_default")]
         standing: u32,
+        /// From format 7.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        recipients: Option<Arc<UpdateRecipients>>,
         at: Timestamp,
+    },
+    /// From format 7. The messages follow in `UserPaged`.
+    LateUpdateSent {
+        id: u64,
+        update: Arc<LateUpdate>,
+    },
+    /// From format 7.
+    LeadChanged {
+        number: IncidentNumber,
+        by: Agent,
+        lead: Option<UserId>,
+        at: Timestamp,
+    },
+    /// From format 7. Adds the responders; the subscribers, priority, lead and bridge follow in their own facts.
+    MergeCarriedOver {
+        number: IncidentNumber,
+        source: Arc<MergedSource>,
+        at: Timestamp,
+    },
+    /// From format 7. The incident was opened to page someone.
+    ManualPageOpened {
+        number: IncidentNumber,
+        at: Timestamp,
+    },
+    /// From format 7. The assignees of a manual page are paged, which follows in `UserPaged`.
+    ManualPageAttempted {
+        number: IncidentNumber,
+        /// From 1.
+        attempt: u8,
+        at: Timestamp,
+        /// When it repeats or escalates unless someone acknowledges.
+        next_at: Timestamp,
     },
     /// A level of the policy was entered. The pages follow in `UserPaged`.
     LevelEntered {
@@ -665,8 +726,13 @@ pub enum Fact {
         id: HeartbeatId,
         at: Timestamp,
     },
-    /// A heartbeat's due time was moved, for example because `pd` itself was down.
+    /// A heartbeat's due time was moved, for example because its period changed.
     HeartbeatPostponed {
+        id: HeartbeatId,
+        due_at: Timestamp,
+    },
+    /// A heartbeat's deadline was extended, because its ping may have been lost in an outage.
+    HeartbeatExtended {
         id: HeartbeatId,
         due_at: Timestamp,
     },
@@ -684,9 +750,28 @@ pub enum Fact {
     },
     /// A command changed the configuration.
     Audited(Box<Change>),
-    /// `pd` noticed that it had been down: pings that are missing from that time mean nothing.
+    /// `pd` noticed that it had not been processing timers until this time.
     OutageNoticed {
         until: Timestamp,
+    },
+    /// From format 7. `ServiceUpdated` leaves the orchestration alone, so that it need not repeat one.
+    OrchestrationSet {
+        service: ServiceId,
+        /// `None`: it was removed.
+        orchestration: Option<Arc<Orchestration>>,
+    },
+    /// From format 7. All dependencies of a service or a business service.
+    DependenciesSet {
+        dependent: ObjectId,
+        depends_on: Vec<ObjectId>,
+    },
+    /// From format 7.
+    ConferenceBridgeChanged {
+        number: IncidentNumber,
+        by: Agent,
+        /// `None`: it was removed.
+        bridge: Option<Arc<ConferenceBridge>>,
+        at: Timestamp,
     },
     IncidentRated {
         number: IncidentNumber,
@@ -723,6 +808,8 @@ pub enum Fact {
         user: UserId,
     },
     ActivityRecorded(Box<Activity>),
+    /// The rules detected a lapse that no server reports.
+    LapseDetected(Box<Lapse>),
     /// A user who leaves was taken off an incident that others have, too.
     AssigneeRemoved {
         number: IncidentNumber,
@@ -860,4 +947,7 @@ pub struct PageContact {
     /// A webhook's secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<Sealed>,
+    /// Only for a former phone number, whose contact method no longer has it. From format 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub country_code: Option<u16>,
 }

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use crate::change_event::IncomingChange;
 use crate::command::Command;
-use crate::event::{Event, EventAddress};
+use crate::event::{DedupKey, Event, EventAddress};
 use crate::heartbeat::Ping;
 use crate::id::IncidentNumber;
 use crate::notify;
@@ -27,6 +27,8 @@ pub enum Input {
         door: Uuid,
         process: Uuid,
         at: Timestamp,
+        /// Whether it carries events from an outage buffer.
+        is_replay: bool,
     },
     /// A closed door has been fully read.
     DoorDrained {
@@ -41,6 +43,8 @@ pub enum Input {
     Poison(Poison),
     /// The store was restored from a backup.
     Restored,
+    /// This process can read the store again after an outage.
+    StoreRecovered,
 }
 
 /// An input that the rules cannot process.
@@ -52,4 +56,22 @@ pub struct Poison {
     /// The event's routing key, if it could be read.
     pub routing_key: Option<RoutingKey>,
     pub reason: Arc<str>,
+    /// Set if the event is a trigger, or may be one.
+    pub trigger: Option<FailedTrigger>,
+    /// Whether paging the service's on-call user about it has failed as well.
+    pub needs_last_resort: bool,
+}
+
+impl Poison {
+    pub fn new(address: EventAddress, reason: impl Into<Arc<str>>) -> Self {
+        let reason = reason.into();
+        Self { address, command_id: None, routing_key: None, reason, trigger: None, needs_last_resort: false }
+    }
+}
+
+/// What is needed to page someone about a trigger.
+#[derive(Clone, PartialEq, Debug)]
+pub struct FailedTrigger {
+    pub summary: Arc<str>,
+    pub dedup_key: Option<DedupKey>,
 }

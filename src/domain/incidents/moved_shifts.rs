@@ -31,7 +31,9 @@ pub fn moved_shifts(old: &State, new: &State, now: Timestamp) -> Vec<(ScheduleId
     let compare = |id: ScheduleId| {
         let (before, after) = (old.schedules.get(&id)?, new.schedules.get(&id)?);
         let mut ranges = changed_ranges((old, before), (new, after), now);
-        let cost = ranges.iter().map(|range| before.cost(*range).saturating_add(after.cost(*range)));
+        let cost = ranges
+            .iter()
+            .map(|range| old.render_cost(id, *range).saturating_add(new.render_cost(id, *range)));
         match budget.checked_sub(cost.fold(0, u64::saturating_add)) {
             Some(rest) => budget = rest,
             None => ranges = Vec::from_iter(ranges.first().map(|it| Span { end: it.start.plus(DAY), ..*it })),
@@ -52,8 +54,14 @@ fn changed_schedules(old: &State, new: &State) -> BTreeSet<ScheduleId> {
             let users =
                 [old, new].into_iter().filter_map(|it| it.object(kind, id)).flat_map(|it| it.references());
             found.extend(users.flat_map(|user| new.schedules.referrers(user)).map(|schedule| schedule.id));
+        } else if kind == Kind::Policy && !new.absences.is_empty() {
+            // Its schedules may have other peers now. The IDs of its other targets match no schedule.
+            let targets =
+                [old, new].into_iter().filter_map(|it| it.object(kind, id)).flat_map(|it| it.references());
+            found.extend(targets.map(ScheduleId::from));
         }
     }
+    new.add_peers(&mut found);
     found
 }
 
@@ -70,6 +78,11 @@ fn changed_ranges(
     for user in BTreeSet::from_iter(after.references()) {
         let [before, after] = [old, new].map(|it| BTreeSet::from_iter(it.absences.of(UserId::from(user))));
         ranges.extend(before.symmetric_difference(&after).copied());
+    }
+    if new.stand_ins_may_differ(old, after, now) {
+        ranges.extend(
+            after.layers.iter().flat_map(|layer| &layer.users).flat_map(|user| new.absences.of(*user)),
+        );
     }
     if before.layers != after.layers || before.time_zone != after.time_zone {
         for layer in before.layers.iter().chain(&after.layers) {
@@ -93,7 +106,7 @@ pub fn long_stretches(old: &State, new: &State, id: ScheduleId, moves: &[Move]) 
     let Some((first, last)) = moves.first().zip(moves.last()) else { return Vec::new() };
     let range = Span { start: first.span.start.minus(LAYERS_AHEAD), end: last.span.end.plus(LAYERS_AHEAD) };
     let shifts = |state: &State| {
-        let schedule = state.schedules.get(&id).filter(|schedule| schedule.cost(range) <= COST_MAX);
+        let schedule = state.schedules.get(&id).filter(|_| state.render_cost(id, range) <= COST_MAX);
         schedule.map(|schedule| state.resolve_schedule(schedule).shifts(range)).unwrap_or_default()
     };
     let (before, after) = (shifts(old), shifts(new));
@@ -108,7 +121,14 @@ pub fn long_stretches(old: &State, new: &State, id: ScheduleId, moves: &[Move]) 
             Vec::from_iter(joined.into_iter().map(|it| Span { end: it.end.minus(rest), ..it }))
         });
         let limit = usual.iter().map(length).fold(STRETCH_MAX, Duration::max);
-        found.extend(stretches.into_iter().filter(|it| length(it) > limit).map(|it| (user, it)));
+        // A few short shifts each day are not a long stretch.
+        let is_heavy = |stretch: &Span| {
+            let own = after.iter().filter(|shift| shift.on_call.user == user);
+            let parts = own.filter_map(|shift| clip(shift.span, *stretch));
+            parts.map(|part| length(&part)).sum::<Duration>() >= length(stretch) / 3
+        };
+        let too_long = stretches.into_iter().filter(|stretch| length(stretch) > limit && is_heavy(stretch));
+        found.extend(too_long.map(|stretch| (user, stretch)));
     }
     found
 }

@@ -4,15 +4,19 @@ use std::cell::Cell;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use imbl::OrdMap;
 
 use super::decide::is_left_out;
 use super::state::State;
 use crate::id::{PolicyId, ScheduleId, UserId};
-use crate::policy::Target;
+use crate::policy::{DirectTarget, EscalationPolicy};
 use crate::schedule::absence::Absences;
 use crate::schedule::{Schedule, Span, join_by_user};
+
+/// How far the clock of the server that created a policy may be ahead of the one that is asked.
+const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);
 
 /// A query for on-call users. An empty list matches everything.
 #[derive(Clone, PartialEq, Debug)]
@@ -56,50 +60,64 @@ pub fn iter_on_call<'a>(
     let schedules: BTreeSet<ScheduleId> = wanted.schedules.iter().copied().collect();
     let users: BTreeSet<UserId> = wanted.users.iter().copied().collect();
     // Only schedules that name a user can put them on call; the others need not be rendered.
-    let theirs = users.iter().flat_map(|user| state.schedules.referrers(*user)).map(|schedule| schedule.id);
-    let theirs: BTreeSet<ScheduleId> = theirs.collect();
-    let policies = state.policies.by_age().filter(move |id| asked.is_empty() || asked.contains(id));
-    let policies = policies.filter_map(|id| state.policies.get(&id));
+    let theirs: BTreeSet<ScheduleId> =
+        users.iter().flat_map(|user| state.schedules_of(*user, wanted.range.start)).collect();
+    let policies = state
+        .policies_during(wanted.range)
+        .filter(move |levels| asked.is_empty() || asked.contains(&levels.id));
     let levels =
-        policies.flat_map(|policy| (1u32..).zip(&policy.rules).map(|(level, rule)| (policy.id, level, rule)));
+        policies.flat_map(|levels| (0..levels.level_count()).map(move |index| (levels.clone(), index)));
     let mut seen: BTreeSet<(PolicyId, u32, UserId)> = BTreeSet::new();
     // Over a range, users are listed who are away for a part of it.
     let leaves_out = wanted.range.is_empty() && !state.absences.is_empty();
     let all = users.is_empty() && schedules.is_empty() && !wanted.first_only && !leaves_out;
-    levels.flat_map(move |(policy, level, rule)| {
+    levels.flat_map(move |(levels, index)| {
+        let (policy, level, start) =
+            (levels.id, u32::try_from(index + 1).unwrap_or(u32::MAX), wanted.range.start);
+        // Unlike a schedule, a direct target cannot be backdated.
+        let existed = levels.created_at().since(wanted.range.end) <= CLOCK_SKEW_MAX;
         let mut here: Vec<OnCallEntry> = Vec::new();
         let left = skip.get();
-        if left > 0 && all {
-            let count = |target: &Target| match target {
-                Target::User(_) => 1,
-                Target::Schedule(id) => rendered.shifts(state, *id, wanted.range).count(),
+        if left > 0 && all && levels.unchanged().is_some() {
+            let count = |(_, target)| match target {
+                DirectTarget::User(_) => usize::from(existed),
+                DirectTarget::Schedule(id) => rendered.shifts(state, id, wanted.range).count(),
             };
-            let count: usize = rule.targets.iter().map(count).sum();
+            let count: usize = levels.targets(index).map(count).sum();
             if count <= left {
                 skip.set(left - count);
                 return here;
             }
         }
-        for target in &rule.targets {
+        let may_have_user = |id| users.is_empty() || theirs.contains(&id);
+        for (applied, target) in levels.targets(index) {
             let serving = |user, shift| OnCallEntry { policy, level, user, shift };
             match target {
-                Target::User(user) if schedules.is_empty() => here.push(serving(*user, None)),
-                Target::Schedule(id)
-                    if (schedules.is_empty() || schedules.contains(id))
-                        && (users.is_empty() || theirs.contains(id)) =>
+                DirectTarget::User(user) if schedules.is_empty() && existed => here.push(serving(user, None)),
+                DirectTarget::Schedule(id)
+                    if (schedules.is_empty() || schedules.contains(&id)) && may_have_user(id) =>
                 {
-                    let shifts = rendered.shifts(state, *id, wanted.range);
-                    here.extend(shifts.map(|(span, user)| serving(user, Some((*id, span)))));
+                    let shifts = rendered.shifts(state, id, wanted.range);
+                    let shifts = shifts.filter(|(span, _)| !span.intersection(applied).is_empty());
+                    here.extend(shifts.map(|(span, user)| serving(user, Some((id, span)))));
                 }
                 _ => {}
             }
         }
-        here.retain(|it| users.is_empty() || users.contains(&it.user));
-        if let Some(policy) = state.policies.get(&policy).filter(|_| leaves_out) {
-            here.retain(|it| !is_left_out(state, policy, it.user, wanted.range.start));
+        here.retain(|entry| users.is_empty() || users.contains(&entry.user));
+        if let Some(policy) = levels.unchanged() {
+            here.retain(|entry| !leaves_out || !is_left_out(state, policy, entry.user, start));
+        } else {
+            // Several versions may have the same target. Contact methods have no history, so someone else is assumed to
+            // have been reachable in place of a user on time off.
+            let mut listed = BTreeSet::new();
+            here.retain(|entry| listed.insert((entry.user, entry.shift)));
+            here.retain(|entry| {
+                !leaves_out || entry.shift.is_some() || !state.absences.is_absent(entry.user, start)
+            });
         }
-        here.sort_by_key(|it| it.shift.map(|(_, span)| span.start));
-        here.retain(|it| !wanted.first_only || seen.insert((it.policy, it.level, it.user)));
+        here.sort_by_key(|entry| entry.shift.map(|(_, span)| span.start));
+        here.retain(|entry| !wanted.first_only || seen.insert((entry.policy, entry.level, entry.user)));
         let left = skip.get().min(here.len());
         skip.set(skip.get() - left);
         here.drain(..left);
@@ -114,6 +132,7 @@ pub struct ShiftCache {
     range: Option<Span>,
     /// The schedules at that time, to detect changes.
     known_schedules: OrdMap<ScheduleId, Arc<Schedule>>,
+    known_policies: OrdMap<PolicyId, Arc<EscalationPolicy>>,
     absences: Absences,
     cached: BTreeMap<ScheduleId, CachedShifts>,
     renders: usize,
@@ -121,7 +140,10 @@ pub struct ShiftCache {
 
 #[derive(Clone, Debug)]
 struct CachedShifts {
-    schedule: Arc<Schedule>,
+    /// `None`: it was deleted.
+    schedule: Option<Arc<Schedule>>,
+    /// Its stand-ins also depend on policies and other schedules.
+    has_stand_ins: bool,
     /// Starts of ranges that these shifts answer, once ended shifts are left out.
     valid_starts: Span,
     shifts: Vec<(Span, UserId)>,
@@ -160,12 +182,15 @@ impl ShiftCache {
             self.absences = state.absences.clone();
             self.range = None;
         }
-        if !self.known_schedules.ptr_eq(&state.schedules) {
+        if !self.known_schedules.ptr_eq(&state.schedules) || !self.known_policies.ptr_eq(&state.policies) {
             let stays = |id: &ScheduleId, shifts: &mut CachedShifts| {
-                state.schedules.get(id).is_some_and(|it| Arc::ptr_eq(it, &shifts.schedule))
+                let versions = state.schedules.get(id).zip(shifts.schedule.as_ref());
+                !shifts.has_stand_ins
+                    && versions.is_some_and(|(current, cached)| Arc::ptr_eq(current, cached))
             };
             self.cached.retain(stays);
             self.known_schedules = (*state.schedules).clone();
+            self.known_policies = (*state.policies).clone();
         }
         let start = self.range.map_or(range.start, |known| known.start.min(range.start));
         self.range = Some(if range.is_empty() { range } else { Span { start, end: range.end } });
@@ -182,9 +207,9 @@ impl ShiftCache {
             Entry::Occupied(known) if known.get().valid_starts.contains(range.start) => {
                 Some(known.into_mut())
             }
-            other => state.schedules.get(&id).map(|schedule| {
+            other => CachedShifts::new(state, id, range).map(|shifts| {
                 self.renders += 1;
-                other.insert_entry(CachedShifts::new(state, schedule, range)).into_mut()
+                other.insert_entry(shifts).into_mut()
             }),
         };
         let all = known.into_iter().flat_map(|shifts| &shifts.shifts).copied();
@@ -193,14 +218,17 @@ impl ShiftCache {
 }
 
 impl CachedShifts {
-    fn new(state: &State, schedule: &Arc<Schedule>, range: Span) -> Self {
-        let rota = state.resolve_schedule(schedule);
+    fn new(state: &State, id: ScheduleId, range: Span) -> Option<Self> {
+        let rota = state.resolve_schedule_by_id(id)?;
         let (holds, all) = if range.is_empty() {
             let shift = rota.shift(range.start).map(|shift| (shift.span, shift.on_call.user));
             (rota.unchanged(range.start), shift.into_iter().collect())
         } else {
             (range, join_by_user(&rota.unclipped(rota.shifts(range), range)))
         };
-        Self { schedule: Arc::clone(schedule), valid_starts: holds, shifts: all }
+        let schedule = state.schedules.get(&id).cloned();
+        let has_stand_ins =
+            schedule.as_ref().is_some_and(|schedule| schedule.has_absences(&state.absences, Span::ALWAYS));
+        Some(Self { schedule, has_stand_ins, valid_starts: holds, shifts: all })
     }
 }

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use crate::status_update::LateUpdate;
 use pd_base::fields::is_default;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -25,6 +26,7 @@ use crate::directions::RequestResult;
 use crate::forward::queue::{QueueStatus, QueuedEvent};
 use crate::handoff::HandoffNote;
 use crate::heartbeat::Heartbeat;
+use crate::history::HistoryRecord;
 use crate::id::{EscalationRuleId, ObjectId, ScheduleId, TokenId, UserId};
 use crate::incident::Incident;
 use crate::maintenance::MaintenanceWindow;
@@ -136,6 +138,10 @@ pub enum Record {
     WeeklyReport(UserId, Arc<WeeklyReport>),
     HandoffNote(ScheduleId, Arc<HandoffNote>),
     CoverRequest(Arc<CoverRequest>),
+    /// From format 7.
+    LateUpdate(u64, Arc<LateUpdate>),
+    /// From format 7.
+    History(HistoryRecord),
 }
 
 /// Totals since the installation was set up.
@@ -179,7 +185,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
     let links = Some(state.links_revoked_at).filter(|at| !is_epoch(at)).map(Record::LinksRevoked);
     format
         .into_iter()
-        .chain((state.format >= 7).then_some(Record::RequiresFormat7 {}))
+        .chain(state.has_format_7().then_some(Record::RequiresFormat7 {}))
         .chain(links)
         .chain(state.account.iter().map(|account| Record::Account(account.clone())))
         .chain(std::iter::once(Record::Counters(counters)))
@@ -212,6 +218,31 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.weekly_reports.iter().map(|(user, it)| Record::WeeklyReport(*user, Arc::clone(it))))
         .chain(state.handoff_notes.iter().map(|(id, note)| Record::HandoffNote(*id, Arc::clone(note))))
         .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
+        .chain(state.late_updates.iter().map(|(id, update)| Record::LateUpdate(*id, Arc::clone(update))))
+        .chain(state.history.records().map(Record::History))
+}
+
+/// The records that are needed to accept an event, to decide whom it pages, and to check an API token.
+pub fn configuration_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
+    records(state).filter(|record| {
+        matches!(
+            record,
+            Record::Format(_)
+                | Record::Account(_)
+                | Record::User(_)
+                | Record::Service(_)
+                | Record::Policy(_)
+                | Record::Schedule(_)
+                | Record::RoundRobin { .. }
+                | Record::Calendar(_)
+                | Record::Token(_)
+                | Record::Rules { .. }
+                | Record::Window(_)
+                | Record::Heartbeat(_)
+                | Record::Team(_)
+                | Record::Object(_)
+        )
+    })
 }
 
 fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
@@ -372,6 +403,8 @@ fn insert_record(state: &mut State, record: Record) {
         Record::Lapse(lapse) => state.ledger.lapses.push_back(lapse),
         Record::TokenUsed(token, at) => _ = state.ledger.token_uses.insert(token, at),
         Record::CoverRequest(request) => _ = state.cover_requests.insert(request.number, request),
+        Record::LateUpdate(id, update) => _ = state.late_updates.insert(id, update),
+        Record::History(record) => evolve::restore_history(state, record),
         Record::HandoffNote(id, note) => _ = state.handoff_notes.insert(id, note),
         Record::WeeklyReport(user, report) => _ = state.weekly_reports.insert(user, report),
         Record::SignIns(user, sign_ins) => _ = state.sign_ins.insert(user, sign_ins),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::status_update::LateUpdate;
 use imbl::{OrdMap, OrdSet, Vector};
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -15,6 +16,7 @@ use crate::activity::Ledger;
 use crate::answer::conversation::Conversations;
 use crate::answer::poll::Poll;
 use crate::audit::Change;
+use crate::business_service::BusinessService;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
 use crate::cover::CoverRequest;
@@ -24,7 +26,8 @@ use crate::format;
 use crate::forward::Forward;
 use crate::forward::queue::Queue;
 use crate::handoff::HandoffNote;
-use crate::heartbeat::Heartbeat;
+use crate::heartbeat::{self, Heartbeat};
+use crate::history::History;
 use crate::id::{
     EscalationRuleId, HeartbeatId, IdKey, IncidentNumber, IntegrationId, MaintenanceWindowId, ObjectId,
     ScheduleId, ServiceId, UserId,
@@ -34,13 +37,14 @@ use crate::maintenance::MaintenanceWindow;
 use crate::policy::EscalationPolicy;
 use crate::rule::{Rule, RuleCount, RuleRef, RuleScope};
 use crate::schedule::absence::Absences;
-use crate::schedule::{Calendar, Feed, ResolvedSchedule, Schedule};
+use crate::schedule::{Calendar, Feed, Schedule};
 use crate::sender_order::Marks;
 use crate::service::{Integration, RoutingKey, Service};
 use crate::shift_notice::ShiftWatch;
 use crate::sign_in::SignIns;
 use crate::subscriber::Subscriber;
 use crate::subscription::WeeklyReport;
+use crate::tag::Tag;
 use crate::team::Team;
 use crate::team_channel::TeamChannel;
 use crate::token::Token;
@@ -69,6 +73,8 @@ pub struct State {
     pub calendars: Table<Calendar>,
     /// Absences of users, from their calendars.
     pub absences: Absences,
+    /// Earlier versions of what decides who is on call.
+    pub history: History,
     pub tokens: Table<Token>,
     pub routing_keys: OrdMap<RoutingKey, (ServiceId, IntegrationId)>,
     /// The integrations that take mail, by address in lower case.
@@ -153,6 +159,8 @@ pub struct State {
     /// When each of them is checked again.
     pub shift_timers: OrdSet<(Timestamp, ScheduleId)>,
     pub webhooks: Table<WebhookSubscription>,
+    pub business_services: Table<BusinessService>,
+    pub tags: Table<Tag>,
     pub forwards: Table<Forward>,
     pub forward_queues: OrdMap<ObjectId, Queue>,
     /// Changes of the configuration, oldest first.
@@ -167,6 +175,8 @@ pub struct State {
     /// The latest that each user was sent.
     pub weekly_reports: OrdMap<UserId, Arc<WeeklyReport>>,
     pub sign_ins: OrdMap<UserId, Arc<SignIns>>,
+    /// The latest status updates for archived incidents, numbered from 1.
+    pub late_updates: OrdMap<u64, Arc<LateUpdate>>,
 }
 
 /// An object of a kind that has no facts and operations of its own, but shares those that carry this.
@@ -176,14 +186,18 @@ pub enum StoredObject {
     Webhook(WebhookSubscription),
     TeamChannel(TeamChannel),
     Forward(Forward),
+    BusinessService(BusinessService),
+    Tag(Tag),
 }
 
 impl StoredObject {
-    pub(super) fn get(&self) -> &dyn ObjectRules {
+    pub(crate) fn get(&self) -> &dyn ObjectRules {
         match self {
             Self::Webhook(it) => it,
             Self::TeamChannel(it) => it,
             Self::Forward(it) => it,
+            Self::BusinessService(business) => business,
+            Self::Tag(tag) => tag,
         }
     }
 }
@@ -215,6 +229,9 @@ pub struct Account {
 pub struct Door {
     pub process: Uuid,
     pub opened_at: Timestamp,
+    /// Whether it carries events from an outage buffer. From format 7.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replay: bool,
 }
 
 /// A timer of an incident. Timers due at the same time are decided in this order.
@@ -289,6 +306,8 @@ impl State {
             Kind::Window => &self.windows,
             Kind::Webhook => &self.webhooks,
             Kind::Forward => &self.forwards,
+            Kind::BusinessService => &self.business_services,
+            Kind::Tag => &self.tags,
             Kind::Calendar => &self.calendars,
             Kind::Feed => &self.feeds,
             Kind::Token => &self.tokens,
@@ -304,6 +323,10 @@ impl State {
             }
             Kind::Forward => Box::new(self.forwards.values().map(|it| (**it).clone().stored())),
             Kind::TeamChannel => Box::new(self.team_channels.values().map(|it| (**it).clone().stored())),
+            Kind::BusinessService => {
+                Box::new(self.business_services.values().map(|business| (**business).clone().stored()))
+            }
+            Kind::Tag => Box::new(self.tags.values().map(|tag| (**tag).clone().stored())),
             Kind::User
             | Kind::Team
             | Kind::Schedule
@@ -373,6 +396,28 @@ impl State {
         tables.flat_map(move |(kind, table)| table.changed_since(old).into_iter().map(move |id| (kind, id)))
     }
 
+    /// Whether the objects and event rules are the same as in `old`.
+    pub fn has_same_configuration(&self, old: &State) -> bool {
+        (self.format, &self.account, &self.rules) == (old.format, &old.account, &old.rules)
+            && self.changed_objects(old).next().is_none()
+    }
+
+    /// Whether this event was replayed from an outage buffer.
+    pub fn is_replayed(&self, event: EventAddress) -> bool {
+        self.doors.get(&event.door).is_some_and(|door| door.is_replay)
+    }
+
+    /// The resolved incidents that had this alert and are not archived yet, oldest first.
+    pub fn closed_incidents(
+        &self,
+        integration: IntegrationId,
+        dedup_key: &DedupKey,
+    ) -> impl DoubleEndedIterator<Item = &Arc<Incident>> + use<'_> {
+        let bound = |number| (integration, dedup_key.clone(), IncidentNumber::new(number));
+        let closed = self.closed_alerts.range(bound(0)..=bound(u64::MAX));
+        closed.filter_map(|(.., number)| self.incidents.get(number))
+    }
+
     pub fn object(&self, kind: Kind, id: ObjectId) -> Option<&dyn AnyObject> {
         self.table(kind)?.object(id)
     }
@@ -381,19 +426,23 @@ impl State {
     pub fn next_due(&self) -> Option<Timestamp> {
         let incident = self.timers.get_min().map(|(at, _, _)| *at);
         let window = self.window_timers.get_min().map(|(at, _)| *at);
-        let heartbeat = self.heartbeat_timers.get_min().map(|(at, _)| *at);
         let shift = self.shift_timers.get_min().map(|(at, _)| *at);
-        [incident, window, heartbeat, shift].into_iter().flatten().min()
+        [incident, window, self.next_heartbeat_check(), shift].into_iter().flatten().min()
+    }
+
+    pub(crate) fn next_heartbeat_check(&self) -> Option<Timestamp> {
+        let &(due_at, _) = self.heartbeat_timers.get_min()?;
+        Some(if self.has_format_7() { heartbeat::check_time(due_at, self.up_since) } else { due_at })
+    }
+
+    /// Whether every server runs 0.4.0 or later, so that the facts of that release may be written.
+    pub fn has_format_7(&self) -> bool {
+        self.format >= 7
     }
 
     /// When the latest test page was sent that a user has not answered.
     pub fn unanswered_test(&self, user: UserId) -> Option<Timestamp> {
         let tests = self.shift_watches.values().flat_map(|watch| &watch.unanswered);
         tests.filter(|test| test.user == user).map(|test| test.sent_at).max()
-    }
-
-    /// The schedule, resolved with the absences of its users.
-    pub fn resolve_schedule<'a>(&'a self, schedule: &'a Schedule) -> ResolvedSchedule<'a> {
-        ResolvedSchedule::new(schedule, &self.absences)
     }
 }

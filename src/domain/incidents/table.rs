@@ -158,6 +158,9 @@ pub trait AnyTable {
     /// In order of their ids.
     fn ids_by_name(&self, name: &str) -> Vec<ObjectId>;
 
+    /// The names of the objects that refer to this one.
+    fn referrer_names(&self, id: ObjectId) -> Vec<&str>;
+
     /// A function that removes an object from the state's table.
     fn remover(&self) -> fn(&mut State, ObjectId);
 
@@ -180,6 +183,10 @@ impl<T: Object + PartialEq + Serialize> AnyTable for Table<T> {
 
     fn ids_by_name(&self, name: &str) -> Vec<ObjectId> {
         self.with_name(name).map(|object| object.id().into()).collect()
+    }
+
+    fn referrer_names(&self, id: ObjectId) -> Vec<&str> {
+        self.referrers(id).map(|object| Object::name(&**object)).collect()
     }
 
     fn remover(&self) -> fn(&mut State, ObjectId) {

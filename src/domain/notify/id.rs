@@ -42,7 +42,7 @@ impl fmt::Debug for NotificationId {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("`{0}` is not a notification id: expected epoch-page-n, such as 0-12-0")]
+#[error("`{0}` is not a valid notification ID: expected epoch-page-n, such as 0-12-0")]
 pub struct InvalidNotificationId(String);
 
 impl FromStr for NotificationId {

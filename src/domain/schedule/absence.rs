@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 use pd_base::time::Timestamp;
 
 use super::Span;
@@ -60,6 +61,15 @@ impl Absences {
     /// Whether one is an unchanged clone of the other.
     pub fn ptr_eq(&self, other: &Self) -> bool {
         self.0.ptr_eq(&other.0)
+    }
+
+    /// The users whose absences differ in `old`.
+    pub fn changed_since<'a>(&'a self, old: &'a Self) -> impl Iterator<Item = UserId> {
+        old.0.diff(&self.0).map(|change| match change {
+            DiffItem::Add(user, _) | DiffItem::Update { new: (user, _), .. } | DiffItem::Remove(user, _) => {
+                *user
+            }
+        })
     }
 
     /// In order; spans that touch are joined.

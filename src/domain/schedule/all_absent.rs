@@ -14,9 +14,10 @@ pub struct LayerAbsence {
 }
 
 impl ResolvedSchedule<'_> {
-    /// All such times in a range, in order.
+    /// All such times in a range, in order, since the last edit.
     pub fn all_absent(&self, range: Span) -> Vec<LayerAbsence> {
-        let range = range.intersection(Span { start: TIME_MIN, end: TIME_MAX });
+        let range =
+            range.intersection(Span { start: TIME_MIN, end: TIME_MAX }).intersection(self.current_span());
         let mut found: Vec<LayerAbsence> = Vec::new();
         if !self.has_absences(range) {
             return found;

@@ -6,8 +6,11 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::calendar_absences::{self, USER_ABSENCES_MAX, UserAbsences};
+use super::calendar_filter::CalendarFilter;
 use super::changes::ABSENCES_MAX;
 use super::{Calendar, Span};
+use crate::id::UserId;
 use crate::sealed::{Sealed, SealedKey};
 
 /// Users are told when their calendar has failed for this long: a provider's bad hour is no news.
@@ -24,6 +27,32 @@ pub struct CalendarUrl {
     pub time_zone: Arc<str>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<ReadFailure>,
+    /// Whether all-day events follow each user's own time zone instead of `time_zone`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uses_user_zones: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_agent: Option<Arc<str>>,
+    /// See [`ReadingDetails::doubtful_events`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubtful_events: Option<usize>,
+}
+
+impl CalendarUrl {
+    pub(super) fn needs_format_7(&self) -> bool {
+        self.uses_user_zones || self.user_agent.is_some() || self.doubtful_events.is_some()
+    }
+}
+
+/// The parts of a successful refresh that storage format 6 cannot hold.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ReadingDetails {
+    /// The filter and the users that the feed was read for.
+    pub filter: Option<CalendarFilter>,
+    pub users: Vec<UserId>,
+    pub user_absences: Vec<UserAbsences>,
+    /// For a calendar without a filter: how many upcoming events the default filter would not apply to all users.
+    pub doubtful_events: Option<usize>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -36,12 +65,21 @@ pub struct ReadFailure {
 
 impl Calendar {
     /// The calendar after its URL was read, or could not be; `None`: nothing changes.
-    pub fn after_reading(&self, result: &Result<Vec<Span>, Arc<str>>, now: Timestamp) -> Option<Self> {
+    pub fn after_reading(
+        &self,
+        result: &Result<Vec<Span>, Arc<str>>,
+        details: Option<&ReadingDetails>,
+        now: Timestamp,
+    ) -> Option<Self> {
         let url = self.url()?;
+        if result.is_ok() && !self.was_read_as_configured(details) {
+            return None;
+        }
+        let is_kept_history = |span: &Span| span.end <= now && span.end > now.minus(ENDED_KEPT_FOR);
         let mut absences = self.absences.clone();
         let failure = match (result, &url.failure) {
             (Ok(read), _) => {
-                absences.retain(|span| span.end <= now && span.end > now.minus(ENDED_KEPT_FOR));
+                absences.retain(is_kept_history);
                 absences.extend(read.iter().filter(|span| span.end > now));
                 absences.sort_unstable();
                 absences.dedup();
@@ -54,8 +92,31 @@ impl Calendar {
             }
             (Err(_), Some(known)) => Some(known.clone()),
         };
-        let read_at = if absences == self.absences { self.read_at } else { now };
-        let source = Some(super::CalendarSource::Url(CalendarUrl { failure, ..url.clone() }));
-        Some(Self { absences, read_at, source, ..self.clone() }).filter(|new| new != self)
+        let mut new = Self { absences, ..self.clone() };
+        let mut url = CalendarUrl { failure, ..url.clone() };
+        if let Some(details) = details {
+            let upcoming = calendar_absences::filtered(&details.user_absences, |span| span.end > now);
+            let history = calendar_absences::filtered(&self.user_absences, is_kept_history);
+            let all = calendar_absences::normalize(history.into_iter().chain(upcoming.clone()));
+            new.user_absences =
+                if calendar_absences::size(&all) <= USER_ABSENCES_MAX { all } else { upcoming };
+            new = new.with_users(details.users.iter().copied());
+            url.doubtful_events = details.doubtful_events;
+        }
+        if new.absences != self.absences || new.user_absences != self.user_absences {
+            new.read_at = now;
+        }
+        new.source = Some(super::CalendarSource::Url(url));
+        Some(new).filter(|new| new != self)
+    }
+
+    /// The filter or the users may have changed while the feed was being downloaded.
+    fn was_read_as_configured(&self, details: Option<&ReadingDetails>) -> bool {
+        let Some(details) = details else { return self.filter.is_none() };
+        details.filter == self.filter && (self.has_all_users() || details.users == self.users)
+    }
+
+    pub fn has_all_users(&self) -> bool {
+        self.filter.as_ref().is_some_and(|filter| filter.all_users)
     }
 }

@@ -88,4 +88,9 @@ pub struct CalendarChange {
     /// Where the absences are from. Absences without it end the reading of an earlier one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<CalendarUrl>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub filter: Option<super::calendar_filter::CalendarFilter>,
+    /// Replaced together with `absences`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub user_absences: Vec<super::calendar_absences::UserAbsences>,
 }

@@ -25,7 +25,14 @@ pub(super) struct LayerOnCall {
 
 impl Layer {
     /// Who is on call at `at`, and a span around `at` in which that does not change (it may be longer).
-    pub(super) fn at(&self, zone: &Zone, absences: &Absences, at: Timestamp) -> (Span, Option<LayerOnCall>) {
+    /// `busy_users` returns the users who should stand in only if nobody else can, and how long that holds.
+    pub(super) fn at(
+        &self,
+        zone: &Zone,
+        absences: &Absences,
+        at: Timestamp,
+        busy_users: impl FnOnce() -> (Span, Vec<UserId>),
+    ) -> (Span, Option<LayerOnCall>) {
         let life = Span { start: self.start, end: self.end.unwrap_or(Timestamp::MAX) };
         let mut span = Span::around(at, life);
         if self.users.is_empty() || !life.contains(at) {
@@ -39,16 +46,30 @@ impl Layer {
         let (turn, first) = self.turn(zone, at);
         span = span.intersection(turn);
         let on_duty = self.users[first];
-        for step in 0..self.users.len() {
-            let user = self.users[(first + step) % self.users.len()];
-            let (absent, until) = absences.around(user, at);
-            span = span.intersection(until);
-            if !absent {
-                let instead_of = (user != on_duty).then_some(on_duty);
-                return (span, Some(LayerOnCall { user, instead_of, all_absent: false }));
-            }
+        let (is_absent, unchanged) = absences.around(on_duty, at);
+        span = span.intersection(unchanged);
+        if !is_absent {
+            return (span, Some(LayerOnCall { user: on_duty, instead_of: None, all_absent: false }));
         }
-        (span, Some(LayerOnCall { user: on_duty, instead_of: None, all_absent: true }))
+
+        let (unchanged, busy) = busy_users();
+        span = span.intersection(unchanged);
+        let stand_in = |user| LayerOnCall { user, instead_of: Some(on_duty), all_absent: false };
+        let mut first_present = None;
+        for step in 1..self.users.len() {
+            let user = self.users[(first + step) % self.users.len()];
+            let (is_absent, unchanged) = absences.around(user, at);
+            span = span.intersection(unchanged);
+            if is_absent {
+                continue;
+            }
+            if !busy.contains(&user) {
+                return (span, Some(stand_in(user)));
+            }
+            first_present = first_present.or(Some(user));
+        }
+        let nobody_present = LayerOnCall { user: on_duty, instead_of: None, all_absent: true };
+        (span, Some(first_present.map_or(nobody_present, stand_in)))
     }
 
     /// Whether the restrictions let it serve, and the span around `at` in which that does not change.

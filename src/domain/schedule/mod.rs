@@ -15,21 +15,26 @@
 //! - **A local time that does not exist**, in the night when the clocks go forward, stands for the moment of the
 //!   change; one that occurs **twice** stands for the first. In other words: a local time is the first moment at which
 //!   the clock shows it or a later one. So boundaries never change places, and no two shifts of a layer overlap.
-//! - **Absences** take a user off call in layers: the next user of the rotation who is present stands in, and the turns
-//!   of the others do not move. If all users of a layer are absent, the layers below serve; if nobody is present in
+//! - **Absences** take a user off call in layers: the next user of the rotation who is present stands in, preferably
+//!   one who is not on call on another level of the same policy. The turns of the others do not move. If all users of a layer are absent, the layers below serve; if nobody is present in
 //!   any, the user whose turn it is stays on call: a calendar never creates a gap. An override counts even if its user
 //!   is absent.
+//! - **The past** is computed from the [version](crate::history) that applied then.
 //! - **Shifts** are joined where the same user continues in the same layer.
 
 pub mod absence;
 mod all_absent;
+pub mod calendar_absences;
+pub mod calendar_filter;
 mod calendar_url;
 pub mod changes;
 mod layer;
 pub mod moves;
 mod override_timeline;
+mod peers;
 mod resolved_schedule;
 pub mod rotation;
+mod shift_list;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -43,13 +48,13 @@ use serde::{Deserialize, Serialize};
 use super::id::{CalendarId, FeedId, LayerId, ObjectId, OverrideId, ScheduleId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table, object_fields};
+use crate::credential::Origin;
 use crate::id::TeamId;
 
 pub use all_absent::LayerAbsence;
-pub use calendar_url::{CalendarUrl, ReadFailure};
-pub use resolved_schedule::{
-    OnCall, OnCallSource, ResolvedSchedule, Shift, clip, gaps, join_by_user, percentage,
-};
+pub use calendar_url::{CalendarUrl, ReadFailure, ReadingDetails};
+pub use resolved_schedule::{OnCall, OnCallSource, ResolvedSchedule, Shift};
+pub use shift_list::{clip, gaps, join_by_user, percentage};
 
 /// The earliest instant that a schedule may name. Queries for earlier ones get its answer.
 pub const TIME_MIN: Timestamp = Timestamp::EPOCH;
@@ -70,6 +75,10 @@ pub struct Schedule {
     /// In order of creation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<Override>,
+    /// The order in which its teams were last given, which Terraform compares. Empty: by ID. Only the teams record
+    /// ownership, so this may be outdated. From format 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub team_order: Vec<TeamId>,
     pub created_at: Timestamp,
 }
 
@@ -83,6 +92,20 @@ impl Object for Schedule {
 }
 
 impl Schedule {
+    /// Without a name, layers or overrides.
+    pub(crate) fn empty(id: ScheduleId, created_at: Timestamp) -> Self {
+        Self {
+            id,
+            name: "".into(),
+            description: None,
+            time_zone: "UTC".into(),
+            layers: Vec::new(),
+            overrides: Vec::new(),
+            team_order: Vec::new(),
+            created_at,
+        }
+    }
+
     pub fn layer(&self, id: LayerId) -> Option<&Layer> {
         self.layers.iter().find(|layer| layer.id == id)
     }
@@ -97,6 +120,12 @@ impl Schedule {
         let a_day: u64 = self.layers.iter().map(pieces).sum();
         let each: u64 = self.layers.iter().map(looked_at).sum();
         days.saturating_mul(a_day).saturating_mul(each)
+    }
+
+    /// Whether any user of its layers is absent at some time in this range.
+    pub(crate) fn has_absences(&self, absences: &absence::Absences, range: Span) -> bool {
+        let users = self.layers.iter().flat_map(|layer| &layer.users);
+        users.flat_map(|user| absences.of(*user)).any(|absence| !absence.intersection(range).is_empty())
     }
 
     /// Whether a layer or an override that has not ended by `now` names this user.
@@ -213,6 +242,20 @@ pub struct Feed {
     pub sha256: Arc<str>,
     pub of: FeedScope,
     pub created_at: Timestamp,
+    /// `None`: created before format 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
+}
+
+impl Feed {
+    /// That of the token that created it. `None`: never.
+    pub fn expires_at(&self) -> Option<Timestamp> {
+        self.origin?.expires_at
+    }
+
+    pub fn is_valid(&self, now: Timestamp) -> bool {
+        self.expires_at().is_none_or(|at| now < at)
+    }
 }
 
 impl Object for Feed {
@@ -279,6 +322,12 @@ pub struct Calendar {
     /// `None`: a file, or a list of times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<CalendarSource>,
+    /// `None`: every event applies to every user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filter: Option<calendar_filter::CalendarFilter>,
+    /// Time off of only some of the users; see [`Self::absences_of`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub user_absences: Vec<calendar_absences::UserAbsences>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Who is on call in a schedule, at an instant and over a range.
 
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
@@ -7,14 +8,21 @@ use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
 
 use super::absence::{Absences, merge_spans};
+use super::layer::LayerOnCall;
 use super::override_timeline::{OverrideTimeline, on_call};
 use super::{Layer, Override, Schedule, Span, TIME_MAX, TIME_MIN};
-use crate::id::{LayerId, OverrideId, UserId};
+use crate::history::{ScheduleVersion, Versions};
+use crate::id::{LayerId, ObjectId, OverrideId, ScheduleId, UserId};
+use crate::incidents::state::State;
 
 /// Maximum number of pieces in which the true start or end of a shift is searched.
 const EXTENT_MAX: usize = 200;
 
-/// A schedule with its local clock and its users' absences: all that determines who is on call.
+/// Stands in for a deleted schedule, of which only earlier versions remain.
+static DELETED: LazyLock<Schedule> =
+    LazyLock::new(|| Schedule::empty(ObjectId::FIRST.into(), Timestamp::EPOCH));
+
+/// A schedule with all that determines who is on call: its local clock, its users' absences, its peers and its past.
 #[derive(Clone, Debug)]
 pub struct ResolvedSchedule<'a> {
     schedule: &'a Schedule,
@@ -22,6 +30,55 @@ pub struct ResolvedSchedule<'a> {
     zone: Zone,
     /// Of the layers that have their own.
     layer_zones: Vec<(LayerId, Zone)>,
+    past: Option<&'a Versions<ScheduleVersion>>,
+    peers: Peers<'a>,
+    /// Resolved when the first stand-in is needed.
+    resolved_peers: OnceLock<Vec<(ScheduleId, ResolvedSchedule<'a>)>>,
+}
+
+/// The schedules whose on-call users are avoided as stand-ins.
+#[derive(Clone, Copy, Debug)]
+enum Peers<'a> {
+    /// A peer ignores its own peers, which keeps the rule free of cycles.
+    Ignored,
+    Current(&'a State),
+    Past(&'a State, &'a [ScheduleId]),
+}
+
+impl State {
+    pub fn resolve_schedule<'a>(&'a self, schedule: &'a Schedule) -> ResolvedSchedule<'a> {
+        ResolvedSchedule {
+            past: self.history.schedules.get(&schedule.id),
+            peers: Peers::Current(self),
+            ..ResolvedSchedule::new(schedule, &self.absences)
+        }
+    }
+
+    /// Also finds a deleted schedule, for as long as its history is kept.
+    pub fn resolve_schedule_by_id(&self, id: ScheduleId) -> Option<ResolvedSchedule<'_>> {
+        if let Some(schedule) = self.schedules.get(&id) {
+            return Some(self.resolve_schedule(schedule));
+        }
+        let past = self.history.schedules.get(&id)?;
+        Some(ResolvedSchedule { past: Some(past), ..self.resolve_schedule(&DELETED) })
+    }
+
+    /// As [`Schedule::cost`], including earlier versions and peers.
+    pub fn render_cost(&self, id: ScheduleId, range: Span) -> u64 {
+        let cost = |schedule: &Schedule, peers: &dyn Fn() -> Vec<ScheduleId>, span: Span| {
+            let peers = if schedule.has_absences(&self.absences, span) { peers() } else { Vec::new() };
+            let peers = peers.iter().filter_map(|peer| self.schedules.get(peer));
+            peers.map(|peer| peer.cost(span)).fold(schedule.cost(span), u64::saturating_add)
+        };
+        let past = self.history.schedules.get(&id).into_iter().flat_map(|versions| versions.during(range));
+        let past = past.map(|(span, version)| {
+            cost(&version.schedule, &|| version.peers.clone(), span.intersection(range))
+        });
+        let rest = Span { start: range.start.max(self.history.schedule_since(id)), ..range };
+        let current =
+            self.schedules.get(&id).map_or(0, |schedule| cost(schedule, &|| self.peer_schedules(id), rest));
+        past.fold(current, u64::saturating_add)
+    }
 }
 
 /// A user who is on call, and why.
@@ -54,10 +111,19 @@ pub struct Shift {
 }
 
 impl<'a> ResolvedSchedule<'a> {
+    /// Without peers and earlier versions.
     pub fn new(schedule: &'a Schedule, absences: &'a Absences) -> Self {
         let own_zone = |layer: &Layer| Some((layer.id, Zone::named_or_utc(layer.time_zone.as_ref()?)));
         let layer_zones = schedule.layers.iter().filter_map(own_zone).collect();
-        Self { schedule, absences, zone: Zone::named_or_utc(&schedule.time_zone), layer_zones }
+        Self {
+            schedule,
+            absences,
+            zone: Zone::named_or_utc(&schedule.time_zone),
+            layer_zones,
+            past: None,
+            peers: Peers::Ignored,
+            resolved_peers: OnceLock::new(),
+        }
     }
 
     /// The zone of a layer's handoffs and restrictions.
@@ -127,24 +193,39 @@ impl<'a> ResolvedSchedule<'a> {
 
     /// The final schedule in a range, in order, each shift cut to the range.
     pub fn shifts(&self, range: Span) -> Vec<Shift> {
-        let overriding = self.override_timeline();
-        collect_shifts(range, |at| {
-            let (span, on_call, _) = self.resolve_layers(overriding.at(at), at);
-            (span, on_call)
+        self.by_version(range, |version, range| {
+            let overriding = version.override_timeline();
+            collect_shifts(range, |at| {
+                let (span, on_call, _) = version.resolve_layers(overriding.at(at), at);
+                (span, on_call)
+            })
+        })
+    }
+
+    /// The shifts that there would be without overrides.
+    pub fn rotation_shifts(&self, range: Span) -> Vec<Shift> {
+        self.by_version(range, |version, range| {
+            collect_shifts(range, |at| {
+                let (span, on_call, _) = version.resolve_layers((Span::ALWAYS, None), at);
+                (span, on_call)
+            })
         })
     }
 
     /// The shifts of this layer alone.
     pub fn layer_shifts(&self, layer: &Layer, range: Span) -> Vec<Shift> {
-        collect_shifts(range, |at| {
-            let (span, turn) = layer.at(self.zone_of(layer), self.absences, at);
-            let on_call = turn.filter(|turn| !turn.all_absent).map(|turn| OnCall {
-                user: turn.user,
-                by: OnCallSource::Layer(layer.id),
-                instead_of: turn.instead_of,
-                although_absent: false,
-            });
-            (span, on_call)
+        self.by_version(range, |version, range| {
+            let Some(layer) = version.schedule.layer(layer.id) else { return Vec::new() };
+            collect_shifts(range, |at| {
+                let (span, turn) = version.layer_at(layer, at);
+                let on_call = turn.filter(|turn| !turn.all_absent).map(|turn| OnCall {
+                    user: turn.user,
+                    by: OnCallSource::Layer(layer.id),
+                    instead_of: turn.instead_of,
+                    although_absent: false,
+                });
+                (span, on_call)
+            })
         })
     }
 
@@ -158,8 +239,10 @@ impl<'a> ResolvedSchedule<'a> {
 
     /// The shifts of the overrides alone.
     pub fn override_shifts(&self, range: Span) -> Vec<Shift> {
-        let overriding = self.override_timeline();
-        collect_shifts(range, |at| overriding.at(at))
+        self.by_version(range, |version, range| {
+            let overriding = version.override_timeline();
+            collect_shifts(range, |at| overriding.at(at))
+        })
     }
 
     /// Gives the first shift its true start and the last one its true end, if their users are on call beyond `range`.
@@ -212,14 +295,80 @@ impl<'a> ResolvedSchedule<'a> {
 
     /// Whether any user of the schedule is absent at some time in this range.
     pub(super) fn has_absences(&self, range: Span) -> bool {
-        let users = self.schedule.layers.iter().flat_map(|layer| &layer.users);
-        users.flat_map(|user| self.absences.of(*user)).any(|absence| !absence.intersection(range).is_empty())
+        self.schedule.has_absences(self.absences, range)
+    }
+
+    /// When the current version applies.
+    pub(super) fn current_span(&self) -> Span {
+        Span { start: self.past.map_or(Timestamp::MIN, Versions::end), end: Timestamp::MAX }
+    }
+
+    fn resolve_version(&self, version: &'a ScheduleVersion) -> Self {
+        let peers = match self.peers {
+            Peers::Current(state) | Peers::Past(state, _) => Peers::Past(state, &version.peers),
+            Peers::Ignored => Peers::Ignored,
+        };
+        Self { peers, ..Self::new(&version.schedule, self.absences) }
+    }
+
+    /// Renders each part of `range` with the version that applied then.
+    fn by_version(&self, range: Span, render: impl Fn(&Self, Span) -> Vec<Shift>) -> Vec<Shift> {
+        let current = self.current_span();
+        let Some(past) = self.past.filter(|_| range.start < current.start) else {
+            return render(self, range);
+        };
+        let earlier = past
+            .during(range)
+            .flat_map(|(span, version)| render(&self.resolve_version(version), span.intersection(range)));
+        let mut shifts = Vec::new();
+        for shift in earlier.chain(render(self, current.intersection(range))) {
+            append_shift(&mut shifts, shift);
+        }
+        shifts
     }
 
     /// Who is on call at `at`, and a span around `at` in which that does not change (it may be longer).
     fn at(&self, at: Timestamp) -> (Span, Option<OnCall>) {
-        let (span, on_call, _) = self.resolve_layers(self.overrides(at), at);
-        (span, on_call)
+        let current = self.current_span();
+        if current.contains(at) {
+            let (span, on_call, _) = self.resolve_layers(self.overrides(at), at);
+            return (span.intersection(current), on_call);
+        }
+        match self.past.and_then(|past| past.at(at)) {
+            Some((applied, Some(version))) => {
+                let (span, on_call) = self.resolve_version(version).at(at);
+                (span.intersection(applied), on_call)
+            }
+            Some((expired, None)) => (expired, None),
+            None => (current, None),
+        }
+    }
+
+    fn layer_at(&self, layer: &Layer, at: Timestamp) -> (Span, Option<LayerOnCall>) {
+        layer.at(self.zone_of(layer), self.absences, at, || self.on_call_in_peers(at))
+    }
+
+    /// Who is on call in its peers at `at`, and a span around `at` in which that does not change.
+    fn on_call_in_peers(&self, at: Timestamp) -> (Span, Vec<UserId>) {
+        let (mut span, mut users) = (Span::ALWAYS, Vec::new());
+        for (id, peer) in self.resolved_peers.get_or_init(|| self.resolve_peers()) {
+            let (unchanged, on_call) = peer.at(at);
+            span = span.intersection(unchanged);
+            // If both need a stand-in, the lower ID chooses first. Otherwise both would move on to the same person.
+            let is_settled = |on_call: &OnCall| on_call.instead_of.is_none() || *id < self.schedule.id;
+            users.extend(on_call.filter(is_settled).map(|on_call| on_call.user));
+        }
+        (span, users)
+    }
+
+    fn resolve_peers(&self) -> Vec<(ScheduleId, Self)> {
+        let (state, ids) = match self.peers {
+            Peers::Ignored => return Vec::new(),
+            Peers::Current(state) => (state, state.peer_schedules(self.schedule.id)),
+            Peers::Past(state, ids) => (state, ids.to_vec()),
+        };
+        let resolve = |id| Some((id, Self { peers: Peers::Ignored, ..state.resolve_schedule_by_id(id)? }));
+        ids.into_iter().filter_map(resolve).collect()
     }
 
     /// The same below these overrides; also the highest layer that would serve if not all of its users were absent.
@@ -234,7 +383,7 @@ impl<'a> ResolvedSchedule<'a> {
         let mut absent = None;
         let mut last_resort = None;
         for layer in self.schedule.layers.iter().rev() {
-            let (unchanged, turn) = layer.at(self.zone_of(layer), self.absences, at);
+            let (unchanged, turn) = self.layer_at(layer, at);
             span = span.intersection(unchanged);
             let Some(turn) = turn else { continue };
             let on_call = OnCall {
@@ -278,54 +427,17 @@ fn collect_shifts(range: Span, at: impl Fn(Timestamp) -> (Span, Option<OnCall>))
         let (span, on_call) = at(now);
         let piece = Span { start: now, end: span.end.min(range.end) };
         if let Some(on_call) = on_call {
-            match shifts.last_mut().filter(|last| last.span.end == now && last.on_call == on_call) {
-                Some(last) => last.span.end = piece.end,
-                None => shifts.push(Shift { span: piece, on_call }),
-            }
+            append_shift(&mut shifts, Shift { span: piece, on_call });
         }
         now = piece.end;
     }
     shifts
 }
 
-/// Joins consecutive shifts of one user, whatever puts them on call. This is for display.
-pub fn join_by_user(shifts: &[Shift]) -> Vec<(Span, UserId)> {
-    let mut entries: Vec<(Span, UserId)> = Vec::with_capacity(shifts.len());
-    for shift in shifts {
-        match entries.last_mut() {
-            Some((span, user)) if *user == shift.on_call.user && span.end == shift.span.start => {
-                span.end = shift.span.end;
-            }
-            _ => entries.push((shift.span, shift.on_call.user)),
-        }
+fn append_shift(shifts: &mut Vec<Shift>, shift: Shift) {
+    match shifts.last_mut().filter(|last| last.span.end == shift.span.start && last.on_call == shift.on_call)
+    {
+        Some(last) => last.span.end = shift.span.end,
+        None => shifts.push(shift),
     }
-    entries
-}
-
-/// The parts of `range` that these shifts do not cover. They must be in order.
-pub fn gaps(shifts: &[Shift], range: Span) -> Vec<Span> {
-    let mut gaps = Vec::new();
-    let mut from = range.start;
-    for shift in shifts {
-        if shift.span.start > from {
-            gaps.push(Span { start: from, end: shift.span.start });
-        }
-        from = from.max(shift.span.end);
-    }
-    if from < range.end {
-        gaps.push(Span { start: from, end: range.end });
-    }
-    gaps
-}
-
-/// The part of `range` that these shifts cover, from 0 to 100. They must lie in it and not overlap.
-pub fn percentage(shifts: &[Shift], range: Span) -> f64 {
-    let covered: Duration = shifts.iter().map(|shift| shift.span.end.since(shift.span.start)).sum();
-    let all = range.end.since(range.start);
-    if all.is_zero() { 0.0 } else { (covered.as_secs_f64() / all.as_secs_f64() * 100.0).min(100.0) }
-}
-
-/// The part of this span that lies in `range`; `None`: none.
-pub fn clip(span: Span, range: Span) -> Option<Span> {
-    Some(span.intersection(range)).filter(|span| !span.is_empty())
 }

@@ -18,6 +18,9 @@ pub struct RotationChange {
     pub add: Vec<UserId>,
     /// Those after them move up.
     pub remove: Vec<UserId>,
+    /// When it takes effect; `None`: now. From format 7.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<Timestamp>,
 }
 
 impl Layer {

@@ -14,7 +14,7 @@ use crate::routes::UNSURE;
 const REPEATS: u8 = 5;
 /// Of a wait without a length, in seconds.
 const DEFAULT_WAIT: u64 = 5 * 60;
-const HIDDEN: &str = "important round robin, which only --database gives";
+const HIDDEN: &str = "important round-robin steps (importing them requires --database)";
 
 /// By the ids of the chains, a service without a name that pages as it does. `None`: it pages nobody.
 pub(super) type Chains = BTreeMap<String, Option<Service>>;
@@ -35,7 +35,7 @@ enum Action {
 
 pub(super) fn chains(out: &mut Builder, account: &Account, database: Option<&Database>) -> Chains {
     if database.is_none() && !account.chains.is_empty() {
-        out.note(HIDDEN, "the API does not show these steps, so any chain may end with one");
+        out.note(HIDDEN, "the API does not return these steps, so any chain may end with one");
     }
     let mut translate = |chain: &Field| {
         let name = text(&chain["name"]);
@@ -57,7 +57,7 @@ fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, ch
     for step in account.steps.of(&chain["id"]) {
         let (position, action) = (number(&step["position"]), action(out, account, name, step));
         step.ignore(&["id"]);
-        out.list_unread("steps of escalation chains", name, step);
+        out.list_unread("escalation chain steps", name, step);
         if !step.is_understood() {
             all.insert((position, 0), Action::LeftOut);
         }
@@ -73,7 +73,7 @@ fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, ch
         let gap = (0..).find(|position| !all.contains_key(&(*position, 1))).unwrap_or_default();
         if all.last_key_value().is_none_or(|((last, _), step)| gap < *last || matches!(step, Action::Wait(_)))
         {
-            out.skip(name, &format!("chains that seem to have a step of {HIDDEN}"));
+            out.skip(name, &format!("chains that appear to have {HIDDEN}"));
             all.insert((gap, 1), Action::LeftOut);
         }
     }
@@ -100,11 +100,11 @@ fn action(out: &mut Builder, account: &Account, chain: &str, step: &Field) -> Ac
         ),
         kind @ "notify_on_call_from_schedule" => page(out.schedule_targets(text(&step[kind])), false),
         "notify_team_members" => {
-            out.skip(chain, "steps that page a team; here they page those who are its members today");
+            out.skip(chain, "steps that page a team (pd pages its current members)");
             page(users(out, account, chain, people::members(account, &step["team_to_notify"])), false)
         }
         other => {
-            out.skip(chain, &format!("steps of the type {}", if other.is_empty() { "none" } else { other }));
+            out.skip(chain, &format!("steps of type {}", if other.is_empty() { "none" } else { other }));
             step.dismiss();
             Action::LeftOut
         }
@@ -119,7 +119,7 @@ fn users<'a>(
 ) -> Vec<Target> {
     let ids = Vec::from_iter(ids);
     if people::viewers(account).any(|viewer| ids.contains(&text(&viewer["id"]))) {
-        out.skip(chain, "steps with viewers, who are not notified there; here they are paged");
+        out.skip(chain, "steps that include viewers (OnCall does not notify them, but pd pages them)");
     }
     out.user_targets(ids)
 }
@@ -153,7 +153,7 @@ fn service(out: &mut Builder, mut policy: Policy, actions: &[Action]) -> Option<
         out.skip(&name, UNSURE);
     }
     if is_closed_surely {
-        out.skip(&name, "steps that resolve; here they also end an incident that was acknowledged");
+        out.skip(&name, "resolve steps (pd also resolves acknowledged incidents)");
     }
     Some(Service {
         urgency: Some(urgency(out, &name, actions).to_owned()),
@@ -168,11 +168,14 @@ fn urgency(out: &mut Builder, chain: &str, actions: &[Action]) -> &'static str {
         actions.iter().any(|it| matches!(it, Action::Page { important, .. } if *important == wanted))
     };
     if !has(true) {
-        out.skip(chain, "chains without an important step have low urgency here, which keeps to quiet hours");
+        out.skip(
+            chain,
+            "chains without an important step (imported as low urgency, which respects quiet hours)",
+        );
         return "low";
     }
     if has(false) {
-        out.skip(chain, "default steps beside important ones; here all are of high urgency");
+        out.skip(chain, "chains that mix default and important steps (all steps become high urgency)");
     }
     "high"
 }
@@ -195,13 +198,13 @@ fn levels(out: &mut Builder, policy: &mut Policy, actions: &[Action]) -> (Vec<St
     let repeats = (0..=REPEATS).rev().find(fits).unwrap_or_default();
     let run = Run::of(actions, repeats);
     if !rest.is_empty() && repeats < REPEATS {
-        out.skip(
-            &policy.name,
-            &format!("repeats that do not fit into {LEVELS_MAX} levels; there are fewer here"),
-        );
+        out.skip(&policy.name, &format!("repeats that exceed {LEVELS_MAX} levels (pd repeats fewer times)"));
     }
     if !rest.is_empty() && run.steps.iter().any(|step| step.round_robin) {
-        out.skip(&policy.name, "round robin in repeats that are levels here; each level has its own turns");
+        out.skip(
+            &policy.name,
+            "repeated round-robin steps that were imported as separate levels (each level rotates independently)",
+        );
     }
     let last_wait = run.last_wait();
     (run.steps, last_wait)

@@ -204,9 +204,9 @@ async fn list(
             .send(&request.clone().with("perpage", "100").with("page", page.to_string()))
             .await?
             .json()?;
-        let results = body
-            .get("results")
-            .ok_or_else(|| invalid("it has no `results`: name OnCall's engine, not Grafana"))?;
+        let results = body.get("results").ok_or_else(|| {
+            invalid("the response has no `results`: use the URL of the OnCall engine, not Grafana")
+        })?;
         all.extend(
             items(results)
                 .filter(|it| it.is_object() && (it["id"].is_null() || seen.insert(id(it))))
@@ -217,5 +217,5 @@ async fn list(
             return Ok(all);
         }
     }
-    Err(invalid("a list does not end"))
+    Err(invalid("the API returned too many pages"))
 }

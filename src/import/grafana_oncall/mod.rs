@@ -31,7 +31,7 @@ pub fn translate(account: &Account, database: Option<&Database>, now: Timestamp)
     let chains = chains::chains(&mut out, account, database);
     account.integrations.iter().for_each(|it| services::service(&mut out, account, database, &chains, it));
     for webhook in &account.webhooks {
-        out.skip(text(&webhook["name"]), "outgoing webhooks; `pd webhook create` makes them here");
+        out.skip(text(&webhook["name"]), "outgoing webhooks (recreate them with `pd webhook create`)");
     }
     out.finish()
 }

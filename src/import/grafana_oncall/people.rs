@@ -42,7 +42,7 @@ fn user(out: &mut Builder, user: &Field, rules: &[Field], database: Option<&Data
     let email = text(&user["email"]).to_lowercase();
     let phone = database.and_then(|database| database.phones.get(&email));
     if user["is_phone_number_verified"] == true && phone.is_none() {
-        out.skip(&email, "telephone numbers, which only --database gives");
+        out.skip(&email, "phone numbers (importing them requires --database)");
     }
     let steps = notifications(out, &email, phone, rules);
     let contacts =
@@ -79,7 +79,7 @@ fn notifications(
                 "notify_by_email" => notify("email", Some(email)),
                 "notify_by_sms" => notify("sms", phone.map(String::as_str)),
                 "notify_by_phone_call" => notify("phone", phone.map(String::as_str)),
-                _ => out.skip(email, "notification by chat, webhook or Grafana's app"),
+                _ => out.skip(email, "notifications by chat, webhook or the Grafana mobile app"),
             }
             rule.ignore(&["id", "position"]);
             out.list_unread("notification rules", email, rule);

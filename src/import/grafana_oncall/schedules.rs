@@ -12,13 +12,16 @@ use crate::builder::Builder;
 use crate::field::{Field, given, id, items, number, text};
 use crate::layers::{Part, add_layer, add_shifts, fits};
 
-const UNKNOWN: &str = "turns that layers do not have, such as months";
+const UNKNOWN: &str = "unsupported shift lengths, such as months";
 const LAYERS_MAX: usize = 100;
 
 pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
     let (name, rendered) = (text(&schedule["name"]), final_shifts(schedule));
     let (time_zone, mut parts) = parts(out, account, schedule, &rendered).unwrap_or_else(|feature| {
-        let why = format!("rotations with {feature}; their shifts are overrides here and END after a year, so give these schedules layers");
+        let why = format!(
+            "rotations with {feature} (imported as overrides that END after a year; add layers to \
+            these schedules)"
+        );
         out.skip(name, &why);
         let mut parts = Vec::new();
         add_shifts(&mut parts, rendered.clone());
@@ -26,7 +29,7 @@ pub(super) fn schedule(out: &mut Builder, account: &Account, schedule: &Field) {
     });
     add_swaps(out, account.swaps.of(&schedule["id"]), name, &rendered, &mut parts);
     if !schedule["slack"].is_default() {
-        out.skip(name, "channels and groups of Slack that follow a schedule");
+        out.skip(name, "Slack channels and user groups synced with a schedule");
     }
     let head = Schedule {
         name: name.to_owned(),
@@ -93,9 +96,9 @@ fn parts(
             continue;
         }
         shift.ignore(&["team_id", "schedule"]);
-        out.list_unread("shifts of schedules", text(&schedule["name"]), shift);
+        out.list_unread("schedule shifts", text(&schedule["name"]), shift);
         if groups.iter().any(Vec::is_empty) {
-            return Err("turns of nobody, of a viewer, or of a user who is not imported");
+            return Err("shifts that are unassigned, or assigned to a viewer or a user who was not imported");
         }
         if let (true, Some(end)) = (shift["type"] == "override", end) {
             overrides.extend(groups[0].iter().map(|user| Shift {
@@ -111,13 +114,13 @@ fn parts(
         }
     }
     if zones.len() > 1 {
-        return Err("several time zones");
+        return Err("multiple time zones");
     }
     let mut top = Vec::new();
     add_shifts(&mut top, overrides);
     let parts = stack(levels.into_values().chain([top]).collect());
     if parts.iter().any(|part| part.layers.len() > LAYERS_MAX) {
-        return Err("more shifts than a schedule has layers");
+        return Err("more shifts than a schedule's layer limit");
     }
     Ok((zones.pop_first().unwrap_or_else(|| "UTC".to_owned()), parts))
 }

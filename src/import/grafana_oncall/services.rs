@@ -80,18 +80,15 @@ pub(super) fn service(
     let key = Some(key_of_grafana_oncall(token))
         .filter(|key| key.len() == 32 && key.chars().all(|c| c.is_ascii_alphanumeric()));
     if key.is_none() && sender != Sender::Nobody {
-        out.skip(&name, "senders that need a new key or address, which `pd integration show` prints");
+        out.skip(&name, "integrations that need a new key or address (see `pd integration show`)");
     }
     if sender == Sender::OldGrafana {
-        out.skip(&name, "grouping by the name of an alert; here each of its instances pages");
+        out.skip(&name, "grouping by alert name (pd pages for each alert instance)");
     }
     if has_heartbeat {
         heartbeat(out, &name, key.clone(), database.and_then(|database| database.periods.get(token)));
         if is_routed {
-            out.skip(
-                &name,
-                "routes for missed heartbeats; these page by the default route, or an administrator",
-            );
+            out.skip(&name, "routes for missed heartbeats (pd uses the default route, or pages an admin)");
         }
     }
     if let Some(end) = maintenance_end {
@@ -114,7 +111,7 @@ pub(super) fn service(
         (Some(kind(it, sender).name().to_owned()), Some(settings).filter(|it| !it.is_empty()));
     let service = out.service_at(index);
     service.description = description;
-    service.integrations = Some(vec![Integration { name, kind, key, secret: None, settings }]);
+    service.integrations = Some(vec![Integration { name, kind, key, settings, ..Integration::default() }]);
 }
 
 fn alert_groups<'a>(account: &'a Account, integration: &'a Field) -> impl Iterator<Item = &'a Value> {
@@ -165,14 +162,17 @@ fn templates(out: &mut Builder, integration: &Field, sender: Sender, may_resolve
     let (name, all) = (text(&integration["name"]), &integration["templates"]);
     let own = ["grouping_key", "resolve_signal", "acknowledge_signal"];
     if all.entries().any(|(template, it)| !own.contains(&template) && !it.is_default()) {
-        out.skip(name, "templates of titles, messages and links");
+        out.skip(name, "title, message and link templates");
     }
     all.dismiss();
     let [grouping, resolving, acknowledging] = own.map(|template| given(&all[template]));
     let has_own = grouping.is_some() || resolving.is_some() || acknowledging.is_some() || !may_resolve;
     let Sender::Webhook { key, resolve_if } = sender else {
         if has_own {
-            out.skip(name, "own grouping and resolving of this type of integration; its default counts");
+            out.skip(
+                name,
+                "custom grouping and resolve templates for this integration type (pd uses its defaults)",
+            );
         }
         return (sender == Sender::Legacy).then(|| Templates {
             each: Some("alerts".to_owned()),
@@ -186,7 +186,7 @@ fn templates(out: &mut Builder, integration: &Field, sender: Sender, may_resolve
         || key.to_owned(),
         |template| {
             jinja::key(&template, "event").filter(|key| Template::new(key).error().is_none()).unwrap_or_else(|| {
-                out.skip(name, "templates that group, and are more than fields; here only equal bodies are one alert");
+                out.skip(name, "grouping templates that use more than field references (their alerts are grouped only if the payloads are identical)");
                 WHOLE_BODY.to_owned()
             })
         },
@@ -197,7 +197,7 @@ fn templates(out: &mut Builder, integration: &Field, sender: Sender, may_resolve
         condition.unwrap_or_else(|| {
             out.skip(
                 name,
-                "templates that resolve or acknowledge, and are more than comparisons; here they never do",
+                "resolve or acknowledge templates that contain anything but comparisons (they never match in pd)",
             );
             "false".to_owned()
         })
@@ -225,7 +225,7 @@ fn routes(
         let (condition, to) = (condition(route, sender), paging(out, account, chains, name, route));
         route.ignore(&["position"]);
         out.list_unread("routes", name, route);
-        let condition = if route.is_understood() { condition } else { Err("fields that are not understood") };
+        let condition = if route.is_understood() { condition } else { Err("unsupported fields") };
         Route { name: format!("route {number}"), condition, to }
     };
     (1..).zip(all).map(route).collect()
@@ -235,7 +235,7 @@ fn routes(
 fn condition(route: &Field, sender: Sender) -> Result<String, &'static str> {
     let term = text(&route["routing_regex"]);
     let condition = match (text(&route["routing_type"]), sender) {
-        (_, Sender::Sns | Sender::Nobody) => return Err("a sender whose alerts look different here"),
+        (_, Sender::Sns | Sender::Nobody) => return Err("an alert source whose payload is different in pd"),
         // Older versions have no other type.
         ("regex" | "", Sender::Mail) if !term.contains(['"', '^', '$']) => {
             patterns::in_text(term, "(summary ~ ' ' ~ source ~ ' ' ~ custom_details.body)")
@@ -251,9 +251,7 @@ fn condition(route: &Field, sender: Sender) -> Result<String, &'static str> {
         ("jinja2", _) => jinja::condition(term, "custom_details"),
         _ => return Err("labels"),
     };
-    condition
-        .filter(|_| !term.is_empty())
-        .ok_or("templates or regular expressions that conditions cannot express")
+    condition.filter(|_| !term.is_empty()).ok_or("unsupported templates or regular expressions")
 }
 
 /// Where a route leads. `None`: it has no chain.
@@ -268,7 +266,7 @@ fn paging(
     for (chat, it) in route.entries().filter(|(_, it)| it.entries().any(|(field, _)| field == "enabled")) {
         // Slack is on by default, and means the default channel then.
         if it["enabled"] == true && (chat != "slack" || !it["channel_id"].is_default() || has_slack()) {
-            out.skip(name, "posts of routes in chats; `pd channel create` makes team channels");
+            out.skip(name, "chat notifications on routes (create team channels with `pd channel create`)");
         }
         it.dismiss();
     }
@@ -280,7 +278,7 @@ fn paging(
 /// Each integration has one there, which counts after its first ping, as here.
 fn heartbeat(out: &mut Builder, name: &str, key: Option<String>, period: Option<&String>) {
     let period = period.and_then(|period| period.parse().ok()).unwrap_or_else(|| {
-        out.skip(name, "periods of heartbeats, which only --database gives; here they are a day");
+        out.skip(name, "heartbeat intervals (importing them requires --database; set to one day)");
         UNKNOWN_PERIOD
     });
     let heartbeat = Heartbeat {

@@ -148,11 +148,11 @@ fn chains_page_as_there() {
 #[test]
 fn a_chain_that_is_not_known_in_full_makes_no_silence() {
     for (steps, has_database, here, why) in [
-        ("bob!, wait 5, turns di cy!", false, "bob@0", "seem to have a step of important round robin"),
-        ("turns di cy!, wait 10, bob!", false, "bob@0", "delays and automatic closing"),
-        ("bob!, turns di cy!, wait 5, resolve", false, "bob@0", "delays and automatic closing"),
-        ("webhook, wait 10, bob!", true, "bob@0", "delays and automatic closing"),
-        ("bob!, wait 5, cy!, resolve", true, "bob@0 cy@5", "delays and automatic closing"),
+        ("bob!, wait 5, turns di cy!", false, "bob@0", "appear to have important round-robin steps"),
+        ("turns di cy!, wait 10, bob!", false, "bob@0", "delays and auto-close"),
+        ("bob!, turns di cy!, wait 5, resolve", false, "bob@0", "delays and auto-close"),
+        ("webhook, wait 10, bob!", true, "bob@0", "delays and auto-close"),
+        ("bob!, wait 5, cy!, resolve", true, "bob@0 cy@5", "delays and auto-close"),
         ("vic!, wait 5, bob!", true, "vic@0 bob@5", "viewers"),
     ] {
         let account = chain(steps, has_database);
@@ -331,7 +331,7 @@ fn own_templates_are_carried_over_or_merge_and_resolve_nothing() {
 #[test]
 fn a_field_that_was_never_heard_of_is_listed_and_makes_no_silence() {
     let unknown = |account: &TranslatedAccount| {
-        account.skipped.iter().filter(|it| it.contains("does not understand")).count()
+        account.skipped.iter().filter(|line| line.contains("unsupported field `")).count()
     };
     let account = import(recorded(), None);
     assert_eq!(unknown(&account), 0, "{:#?}", account.skipped);

@@ -7,7 +7,7 @@ use crate::json::literal;
 
 pub(super) const PRIORITIES: [&str; 5] = ["P1", "P2", "P3", "P4", "P5"];
 pub(super) const DEFAULT_PRIORITY: &str = "P3";
-pub(super) const UNKNOWN: &str = "regular expressions, or other conditions that event rules do not have";
+pub(super) const UNKNOWN: &str = "regular expressions or other unsupported conditions";
 /// The texts of an alert: their names there, and in event rules.
 pub(super) const TEXTS: [(&str, &str); 5] = [
     ("message", "summary"),
@@ -60,7 +60,7 @@ pub(super) fn filter(rule: &Field, field: &str) -> Result<Filter, &'static str> 
     let kinds =
         [("match-all", None), ("match-any-condition", Some(true)), ("match-all-conditions", Some(false))];
     let read = match given["type"].one_of(&kinds).or_else(|| given["conditionMatchType"].one_of(&kinds)) {
-        _ if hours.iter().any(|hours| !hours.is_default()) => Err("hours"),
+        _ if hours.iter().any(|hours| !hours.is_default()) => Err("time restrictions"),
         Some(Some(is_any)) => {
             let checks: Option<Vec<_>> =
                 items(&given["conditions"]).map(|it| Some((check(it)?, it["not"] != true))).collect();

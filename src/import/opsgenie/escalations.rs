@@ -79,7 +79,7 @@ impl<'a> Escalations<'a> {
             out.schedule_part(head, Part { layers: vec![layer], overrides: shifts.clone() });
             name
         });
-        vec![Target { user: None, schedule: Some(name.clone()) }]
+        vec![Target::schedule(name)]
     }
 
     fn escalation(&mut self, out: &mut Builder, escalation: &Field) -> Option<Service> {
@@ -87,7 +87,11 @@ impl<'a> Escalations<'a> {
         let (steps, count) = (self.steps(out, name, escalation, 0), number(&repeat["count"]));
         let others = ["closeAlertAfterAll", "resetRecipientStates"].map(|switch| repeat[switch] == true);
         if others.contains(&true) || count > u64::from(REPEATS_MAX) {
-            out.skip(name, "more than 9 repeats of an escalation, repeats after an acknowledgement, and closing after the last");
+            out.skip(
+                name,
+                "escalations that repeat more than 9 times, repeat after an acknowledgment, or close \
+                the alert after the last repeat",
+            );
         }
         let head = Policy {
             name: name.to_owned(),
@@ -108,20 +112,23 @@ impl<'a> Escalations<'a> {
         for rule in items(&escalation["rules"]) {
             let (whom, how, after) = (&rule["recipient"], &rule["notifyType"], delay(&rule["delay"]));
             if rule["condition"] != "if-not-acked" && rule["condition"] == "if-not-closed" {
-                out.skip(name, "escalating after an acknowledgement");
+                out.skip(name, "escalation after an acknowledgment");
             }
             whom["type"].one_of(&[("team", ()), ("schedule", ()), ("user", ())]);
             let is_default = how == "default" || how.is_default();
             if how == "next" || how == "previous" {
                 out.skip(
                     name,
-                    "paging the next or previous user of a schedule; here whoever is on call is paged",
+                    "paging the next or previous user in a schedule (pd pages the current on-call user)",
                 );
             }
             let targets = match find(&account["teams"], whom).filter(|_| whom["type"] == "team") {
                 None => self.targets(out, whom),
                 Some(team) if is_default => {
-                    out.skip(name, "escalation to a team's routing; here its default route is paged, once");
+                    out.skip(
+                        name,
+                        "escalation to a team's routing rules (pd pages the team's default route once)",
+                    );
                     let route = default_route(team);
                     let inner = route.and_then(|route| find(&account["escalations"], route));
                     if let Some(inner) = inner.filter(|_| depth < DEPTH_MAX) {
@@ -134,7 +141,7 @@ impl<'a> Escalations<'a> {
                     route.map(|route| self.targets(out, route)).unwrap_or_default()
                 }
                 Some(team) => {
-                    out.skip(name, "escalation to a team's members; here these are the members of today");
+                    out.skip(name, "escalation to a team's members (pd pages its current members)");
                     members(team, how).into_iter().flat_map(|user| self.targets(out, user)).collect()
                 }
             };
@@ -160,7 +167,7 @@ fn forwardings(out: &mut Builder, account: &Field) -> BTreeMap<String, Vec<Shift
         let (from, now) = (text(&rule["fromUser"]["username"]), out.now);
         let (Some((start, end)), Some(user)) = (span(rule), out.emails.get(&id(&rule["toUser"])).cloned())
         else {
-            out.skip(from, "forwarding rules without an end, or to somebody who is not imported");
+            out.skip(from, "forwarding rules with no end date, or to a user who was not imported");
             continue;
         };
         if end <= now {
@@ -168,19 +175,19 @@ fn forwardings(out: &mut Builder, account: &Field) -> BTreeMap<String, Vec<Shift
         }
         out.skip(
             from,
-            "forwarding of alerts that name the user themselves; policies and schedules do forward",
+            "forwarding of alerts addressed directly to the user (policies and schedules are still forwarded)",
         );
         if end > out.shifts_until {
             let until = out.shifts_until.to_iso();
             out.skip(
                 from,
-                &format!("forwarding of shifts after {until}; add overrides, or import again before then"),
+                &format!("forwarding of shifts after {until} (add overrides, or import again before then)"),
             );
         }
         let mut further =
             items(&account["forwardings"]).filter(|next| id(&next["fromUser"]) == id(&rule["toUser"]));
         if further.any(|next| span(next).is_some_and(|next| next.0 < end && start < next.1)) {
-            out.skip(from, "forwarding to a user who forwards, too; here policies page that user");
+            out.skip(from, "forwarding to a user who also forwards (policies page that user)");
         }
         all.entry(id(&rule["fromUser"])).or_default().push(Shift { start, end, user });
     }

@@ -77,9 +77,9 @@ pub async fn fetch(
         // The details of a webhook have its secrets, and it brings no alerts.
         if it["type"] != "Webhook" {
             let path = format!("/v2/integrations/{}", id(&it));
-            it["details"] = refused.optional("details of integrations", api.part(&path).await)?;
+            it["details"] = refused.optional("integration details", api.part(&path).await)?;
             it["actions"] =
-                refused.optional("actions of integrations", api.part(&format!("{path}/actions")).await)?;
+                refused.optional("integration actions", api.part(&format!("{path}/actions")).await)?;
         }
         integrations.push(it);
     }
@@ -208,7 +208,7 @@ impl Api<'_> {
             if all.len() > LIST_MAX {
                 return Err(Error::InvalidResponse {
                     url: page.url,
-                    reason: format!("it has more than {LIST_MAX} users"),
+                    reason: format!("the API returned more than {LIST_MAX} users"),
                 });
             }
         }

@@ -63,7 +63,7 @@ pub(super) fn source<'a>(
     let is_paused =
         windows.flat_map(|window| items(&window["rules"])).any(|rule| id(&rule["entity"]) == id(it));
     if (it["enabled"] == false && !is_paused) || OUTGOING_TYPES.contains(&given_kind) {
-        out.skip(name, "integrations that are disabled or only send; see `pd channel` and `pd webhook`");
+        out.skip(name, "disabled or outgoing-only integrations (see `pd channel` and `pd webhook`)");
         it.dismiss();
         return None;
     }
@@ -74,16 +74,16 @@ pub(super) fn source<'a>(
         given_kind.parse().unwrap_or(IntegrationKind::Webhook)
     };
     if !is_api || key.is_none() {
-        out.skip(name, "senders that need a new key or URL, which `pd integration show` prints");
+        out.skip(name, "integrations that need a new key or URL (see `pd integration show`)");
     }
     if is_api && ["allowReadAccess", "allowWriteAccess"].iter().any(|right| details[*right] == false) {
-        out.skip(name, "limits of keys; here each can read and change alerts");
+        out.skip(name, "API key restrictions (in pd, every key can read and change alerts)");
     }
     details.ignore(&MEANINGLESS);
     let (team, creates) = (given(&it["teamId"]), enabled(&it["actions"]["create"]));
     let (responders, ignores_named, differ) = responders(details, &creates, team.as_deref());
     if differ || responders.len() > usize::from(team.is_none()) {
-        out.skip(name, "responders of an integration after the first, or of only some of its actions");
+        out.skip(name, "additional responders on an integration, or responders on only some of its actions");
     }
     let responder = responders.first().copied().filter(|_| team.is_none());
     let suppresses = details["suppressNotifications"] == true;
@@ -112,8 +112,8 @@ pub(super) fn source<'a>(
             name: name.to_owned(),
             kind: Some(kind.name().to_owned()),
             key,
-            secret: None,
             settings: Some(settings).filter(|settings| !settings.is_empty()),
+            ..Integration::default()
         },
         owner: team.or_else(|| responder.map(id)).unwrap_or_default(),
         responder,
@@ -163,16 +163,17 @@ fn ignored(out: &mut Builder, name: &str, actions: &Field, is_api: bool) -> Test
     for action in enabled(&actions["ignore"]) {
         match action_filter(action, is_api) {
             Ok(filter) if action.is_understood() => ignored = ignored.or(&Alert::default().test(&filter)),
-            _ => out.skip(
-                name,
-                "actions that ignore alerts by conditions that are not understood; here these page",
-            ),
+            _ => out.skip(name, "ignore actions with unsupported conditions (pd pages for these alerts)"),
         }
     }
     for action in ["close", "acknowledge", "addNote"].into_iter().flat_map(|kind| enabled(&actions[kind])) {
         let has_own_alias = given(&action["alias"]).is_some_and(|alias| alias != "{{alias}}");
         if has_own_alias || !action_filter(action, is_api).is_ok_and(|filter| filter.checks.is_empty()) {
-            out.skip(name, "filters and aliases of actions that close, acknowledge or add notes; here the sender says what it means");
+            out.skip(
+                name,
+                "filters and aliases on close, acknowledge and add-note actions (pd performs the \
+                action that the alert source requests)",
+            );
         }
         action.ignore(&["type", "filter", "user", "note"]);
     }
@@ -196,7 +197,7 @@ fn rewrites(out: &mut Builder, name: &str, it: &Field, creates: &[&Field], base:
         ]);
     }
     if !details.is_object() || (!it["actions"].is_object() && details["isAdvanced"] != false) {
-        out.skip(name, "integrations whose settings or actions the API did not give");
+        out.skip(name, "integrations whose settings or actions the API did not return");
         base = Change { sets: base.sets, ..Change::unknown() };
     }
     // Such as what it sends to its tool, but it may also be about alerts.
@@ -210,7 +211,7 @@ fn rewrites(out: &mut Builder, name: &str, it: &Field, creates: &[&Field], base:
         if filter.as_ref().is_none_or(|filter| is_last && !filter.checks.is_empty()) {
             out.skip(
                 name,
-                "filters of actions that create alerts; here what none takes is treated as by the last",
+                "filters on create actions (alerts that match no filter are handled by the last action)",
             );
         }
         if is_last {

@@ -36,10 +36,11 @@ impl Keys {
                 continue;
             }
             let found = line.rsplit_once(['=', ',', ';', '\t', ':']).and_then(|(name, key)| pair(name, key));
-            let (name, key) = found
-                .ok_or_else(|| format!("line {number} has no key of 32 letters and digits after its name"))?;
+            let (name, key) = found.ok_or_else(|| {
+                format!("line {number}: expected a name followed by a key of 32 letters and digits")
+            })?;
             if !seen.insert(key.clone()) || keys.insert(name, key).is_some() {
-                return Err(format!("line {number} repeats a name or a key"));
+                return Err(format!("line {number}: duplicate name or key"));
             }
         }
         Ok(Self(keys))

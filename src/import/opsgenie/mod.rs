@@ -50,7 +50,7 @@ pub fn translate(Account(account): &Account, keys: &Keys, now: Timestamp) -> Tra
     let mut out = Builder::new(now);
     LISTS.iter().for_each(|(list, ..)| account[*list].ignore(&MEANINGLESS));
     for what in items(&account["refused"]) {
-        out.skip(text(what), "lists that the API refused");
+        out.skip(text(what), "resources that the API denied access to");
     }
     items(&account["users"]).for_each(|user| people::user(&mut out, user));
     items(&account["teams"]).for_each(|team| people::team(&mut out, team));

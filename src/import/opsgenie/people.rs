@@ -38,18 +38,18 @@ pub(super) fn user(out: &mut Builder, user: &Field) {
         "stakeholder" => "observer",
         // An observer who is paged could not acknowledge.
         _ => {
-            out.skip(email, "roles of your own; these users are responders here");
+            out.skip(email, "custom roles (these users become responders)");
             "limited_user"
         }
     };
     if time(&user["mutedUntil"]).is_some_and(|until| until > out.now) {
-        out.skip(email, "muted users; here they are paged");
+        out.skip(email, "muted users (pd pages them)");
     }
     if items(&user["contacts"]).any(|it| it["method"] == "mobile") {
-        out.skip(email, "Opsgenie's app");
+        out.skip(email, "Opsgenie mobile app notifications");
     }
     if !enabled(&user["otherRules"]).is_empty() {
-        out.skip(email, "notification rules for other things than new alerts; see `pd user rule add`");
+        out.skip(email, "notification rules for events other than new alerts (see `pd user rule add`)");
     }
     user["otherRules"].dismiss();
     let contacts = items(&user["contacts"]).map(|it| (contact(it), it["status"]["enabled"] != false));
@@ -79,7 +79,7 @@ fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notificat
     let mut all = Vec::new();
     for rule in enabled(rules) {
         if rule["repeat"]["enabled"] == true {
-            out.skip(email, "repeats of notification rules");
+            out.skip(email, "repeat settings on notification rules");
         }
         rule.ignore(&["repeat.loopAfter"]);
         let step = |step: &Field| Some(delay(&step["sendAfter"])).zip(contact(&step["contact"]));
@@ -90,13 +90,13 @@ fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notificat
     }
     let fitting = PRIORITIES.map(|priority| fitting(&all, priority));
     if fitting.iter().any(|places| places.len() > 1) {
-        out.skip(email, "hours and conditions of notification rules; here all rules that may fit apply");
-    }
-    if fitting.iter().any(|places| *places != fitting[0]) {
         out.skip(
             email,
-            "notification rules that depend on the priority; here those for P1 apply to all alerts",
+            "time restrictions and conditions on notification rules (pd applies every rule that could match)",
         );
+    }
+    if fitting.iter().any(|places| *places != fitting[0]) {
+        out.skip(email, "notification rules that depend on priority (pd applies the P1 rules to all alerts)");
     }
     let of_urgency = |(urgency, places): (&'static str, &Vec<usize>)| {
         let steps = places.iter().filter_map(|place| all.get(*place)).flat_map(|rule| rule.steps.clone());
@@ -147,8 +147,5 @@ pub(super) fn team(out: &mut Builder, team: &Field) {
         Some(Member { user: out.emails.get(&id(&it["user"]))?.clone(), role: Some(role.to_owned()) })
     };
     let members = Some(items(&team["members"]).filter_map(member).collect());
-    out.team(
-        id(team),
-        Team { name, description: given(&team["description"]), members, test_before_shift: None },
-    );
+    out.team(id(team), Team { name, description: given(&team["description"]), members, ..Team::default() });
 }

@@ -64,7 +64,11 @@ impl Change {
         let has_note = changed("note", "note").is_some();
         let shown = ["actions", "alertActions"].map(|field| !rule[field].is_default());
         if *self != before || shown.contains(&true) || has_note {
-            out.skip(name, "texts, aliases, tags and details that actions or policies write; here alerts stay as they were sent");
+            out.skip(
+                name,
+                "messages, aliases, tags and details set by actions or policies (pd keeps alerts as \
+                they were sent)",
+            );
         }
         rule.ignore(&[
             "user",
@@ -82,7 +86,7 @@ impl Change {
         };
         let priority = priority.filter(|priority| PRIORITIES.contains(&priority.as_str()));
         if priority.is_none() {
-            out.skip(name, "priorities from templates; here alerts keep their own");
+            out.skip(name, "templated priorities (alerts keep their original priority)");
         }
         self.sets.insert(Part::Priority, priority);
     }
@@ -200,7 +204,7 @@ pub(super) fn policies(out: &mut Builder, account: &Field, list: &Field) -> Vec<
             ["ignoreOriginalResponders", "ignoreOriginalTeams"].map(|switch| policy[switch] == true);
         change.redirects = replaces.contains(&true) || !policy["responders"].is_default();
         if change.redirects {
-            out.skip(&name, "responders that alert policies add or replace; they are not paged here");
+            out.skip(&name, "responders added or replaced by alert policies (pd does not page them)");
         }
         let continues = policy["continue"] == true;
         policy.ignore(&["responders", "type", "policyDescription"]);
@@ -219,5 +223,6 @@ pub(super) fn policy_filter(account: &Field, policy: &Field) -> Result<Filter, &
     let mut rules = items(&account["maintenance"]).flat_map(|window| items(&window["rules"]));
     let is_switched =
         rules.any(|rule| rule["entity"]["type"] == "policy" && id(&rule["entity"]) == id(policy));
-    filter(policy, "filter").and_then(|filter| if is_switched { Err("maintenance") } else { Ok(filter) })
+    filter(policy, "filter")
+        .and_then(|filter| if is_switched { Err("maintenance windows") } else { Ok(filter) })
 }

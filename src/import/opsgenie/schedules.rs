@@ -41,7 +41,11 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
             continue;
         }
         if items(&rotation["participants"]).any(|it| it["type"] == "team" || it["type"] == "escalation") {
-            out.skip(name, "turns of a team or an escalation; here the members of today, or those of its first step, are on call");
+            out.skip(
+                name,
+                "teams or escalations in a rotation (replaced with the team's current members or the \
+                 escalation's first step)",
+            );
         }
         match layers(out, account, rotation) {
             Ok(layers) => {
@@ -75,7 +79,7 @@ fn schedule(out: &mut Builder, account: &Field, schedule: &Field) {
     let is_nobody = |it: &Field| it["user"]["type"] == "none" && time(&it["endDate"]) > Some(now);
     let caveat = items(&schedule["overrides"])
         .any(is_nobody)
-        .then(|| "overrides by which nobody is on call".to_owned());
+        .then(|| "overrides that leave nobody on call".to_owned());
     out.schedule(id(schedule), &head, parts, all, Vec::from_iter(caveat));
 }
 
@@ -113,7 +117,8 @@ fn later_overrides(
         {
             meant.into_iter().for_each(|seats| loose.extend(seat(parts, seats, &shifts)));
         } else {
-            let why = "overrides after about 4 months, of rotations with hours or without layers; here they replace nobody";
+            let why = "overrides more than about 4 months ahead, on rotations that have time restrictions or were not \
+                 imported as layers (they do not replace the scheduled user)";
             out.skip(text(&schedule["name"]), why);
             loose.extend(shifts);
         }
@@ -178,14 +183,15 @@ fn people<'a>(account: &'a Field, who: &'a Field, depth: usize) -> Vec<&'a Field
 
 /// One for each user who is on call at the same time. The error is what layers do not have.
 fn layers(out: &Builder, account: &Field, rotation: &Field) -> Result<Vec<Layer>, &'static str> {
-    const UNKNOWN: &str = "turns or hours that layers do not have";
+    const UNKNOWN: &str = "unsupported shift lengths or time restrictions";
     let turn = |participant| {
         let people = people(account, participant, 0);
         let users: Vec<_> = people.iter().filter_map(|it| out.emails.get(&id(it))).collect();
         Some(users).filter(|users| !users.is_empty() && people.iter().all(|it| it["type"] != "schedule"))
     };
     let turns: Option<Vec<_>> = items(&rotation["participants"]).map(turn).collect();
-    let turns = turns.ok_or("turns of another schedule, of a blocked user or of nobody")?;
+    let turns =
+        turns.ok_or("shifts that are unassigned, or assigned to another schedule or a blocked user")?;
     let unit =
         rotation["type"].one_of(&[("hourly", HOUR), ("daily", DAY), ("weekly", WEEK)]).ok_or(UNKNOWN)?;
     let (start, hours) =

@@ -30,7 +30,7 @@ pub(super) fn services(out: &mut Builder, account: &Field, keys: &Keys) -> Place
     let (escalations, mut unused) = (Escalations::new(out, account), keys.0.clone());
     let sources: Vec<_> =
         items(&account["integrations"]).filter_map(|it| source(out, account, it, &mut unused)).collect();
-    unused.keys().for_each(|name| out.skip(name, "keys for which no integration has that name"));
+    unused.keys().for_each(|name| out.skip(name, "keys that do not match any integration name"));
     let global_policies = rewrites::policies(out, account, &account["alertPolicies"]);
     let mut owners = Owners { escalations, sources: &sources, global_policies, flows: BTreeMap::new() };
     for team in items(&account["teams"]) {
@@ -68,7 +68,10 @@ impl Owners<'_> {
     /// The service of what belongs to this team, or pages this responder.
     fn service(&mut self, out: &mut Builder, name: &str, owner: &str, responder: Option<&Field>) -> usize {
         if owner.is_empty() {
-            out.skip(name, "integrations and heartbeats without a team; alerts that name no responder page an administrator");
+            out.skip(
+                name,
+                "integrations and heartbeats without a team (alerts without a responder page an admin)",
+            );
         }
         if let Some((index, _)) = self.flows.get(owner) {
             return *index;
@@ -77,7 +80,7 @@ impl Owners<'_> {
         if responder.is_none() && !owner.is_empty() {
             out.skip(
                 name,
-                "integrations and heartbeats of a team that the API did not give; they page an administrator",
+                "integrations and heartbeats whose team the API did not return (they page an admin)",
             );
         }
         let flow = Flow::of_responder(paging.unwrap_or_else(|| out.spare()));
@@ -94,8 +97,10 @@ fn silence(out: &mut Builder, source: &Source<'_>) {
             let rule = Rule { name, when: Some(when), suppress: true, stop: true, ..Rule::default() };
             out.file.event_rules.get_or_insert_default().insert(0, rule);
         }
-        Err(why) => out
-            .skip(name, &format!("integrations that suppress or ignore alerts, with {why}; here these page")),
+        Err(why) => out.skip(
+            name,
+            &format!("suppress or ignore settings on integrations with {why} (pd pages for these alerts)"),
+        ),
     }
 }
 
@@ -110,10 +115,7 @@ fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, it: &Field) {
         || priority != DEFAULT_PRIORITY
         || !tags.is_empty()
     {
-        out.skip(
-            &name,
-            "messages, tags and priorities of heartbeats; here they have only decided the service",
-        );
+        out.skip(&name, "heartbeat messages, tags and priorities (used only to choose the service)");
     }
     it.ignore(&["description", "expired", "lastPingTime"]);
     let sets = [(Part::Priority, Some(priority)), (Part::Text("summary"), message.or(Some(usual)))].into();
@@ -123,7 +125,7 @@ fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, it: &Field) {
     if !is_same {
         out.skip(
             &name,
-            "heartbeats that a policy, a route to nobody or one that is left out may affect; here they page",
+            "heartbeats that may be affected by a policy, a route with no recipient or a skipped route (pd pages for them)",
         );
     }
     let (to, own) = (to.unwrap_or_else(|| out.spare()), out.service_at(index).clone());
@@ -152,16 +154,14 @@ fn window(out: &mut Builder, it: &Field, places: &Places) {
     let tests: Vec<_> =
         disabling.filter_map(|rule| Some(Test::integration(&places.get(&id(&rule["entity"]))?.1))).collect();
     if end.is_none() || tests.len() < items(&it["rules"]).count() {
-        out.skip(&description, "maintenance of policies, or without an end");
+        out.skip(&description, "maintenance windows that apply to policies or have no end date");
     }
     it.ignore(&["status", "time.type", "rules.state", "rules.entity"]);
     let when = tests.iter().fold(Test::NEVER, |all, test| all.or(test)).text();
     let (Some(end), Some(when)) = (end, when) else { return };
     let Some(when) = crate::routes::checked(when).ok().filter(|_| it.is_understood()) else {
-        return out.skip(
-            &description,
-            "maintenance of too many integrations, or with fields that the import does not understand",
-        );
+        return out
+            .skip(&description, "maintenance windows with too many integrations or unsupported fields");
     };
     let start = start.filter(|start| *start > out.now).map(|start| start.to_iso());
     let window =

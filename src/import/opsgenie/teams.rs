@@ -42,7 +42,7 @@ struct NotificationPolicy {
     close: Option<u64>,
 }
 
-const UNREAD: &str = "fields that the import does not understand";
+const UNREAD: &str = "unsupported fields";
 
 impl Flow {
     pub(super) fn of_responder(paging: Service) -> Self {
@@ -69,16 +69,16 @@ impl Flow {
                 continue;
             }
             if !filter.is_ok_and(|filter| filter.checks.is_empty()) {
-                out.skip(&flow.name, "hours and conditions of default routing rules; here they always apply");
+                out.skip(
+                    &flow.name,
+                    "time restrictions and conditions on default routing rules (they always apply in pd)",
+                );
                 flow.is_doubtful = true;
             }
             default = Some(to);
         }
         flow.default = default.unwrap_or_else(|| {
-            out.skip(
-                &flow.name,
-                "teams without a default routing rule; here their alerts page an administrator",
-            );
+            out.skip(&flow.name, "teams without a default routing rule (their alerts page an admin)");
             Some(out.spare())
         });
         flow.rewrites = rewrites::policies(out, account, &team["alertPolicies"]);
@@ -98,7 +98,11 @@ impl Flow {
         let guessed = routes.iter().filter(|(_, test)| test.as_ref().is_ok_and(|test| !test.is_sure));
         let guessed = guessed.map(|(rule, _)| format!("{} / {}", self.name, rule.name)).collect::<Vec<_>>();
         for name in &guessed {
-            out.skip(name, "routes by what templates, or actions and policies that are left out, make of an alert; here they see it as it was sent");
+            out.skip(
+                name,
+                "routes that depend on changes made by templates or by skipped actions and policies \
+                (pd routes on the original alert)",
+            );
         }
         let is_sure = guessed.is_empty() && !self.is_doubtful && !alert.may_be_redirected();
         // Routes that only close must leave room for those that page.
@@ -106,7 +110,7 @@ impl Flow {
         let is_whole = is_sure && routes.iter().all(|(_, test)| test.is_ok());
         for closing in closings.extract_if(.., |it| it.when != Test::ALWAYS && !(is_whole && has_room)) {
             let why = if is_whole {
-                "automatic closing, for which global event rules have no room"
+                "auto-close settings that exceed the limits for global event rules"
             } else {
                 UNSURE
             };
@@ -225,7 +229,7 @@ fn closing_routes(name: &str, fits: &Test, to: &mut Option<Service>, closings: &
 /// Returns whether a service can have it.
 fn add_rule(out: &mut Builder, rules: &mut Vec<Rule>, name: &str, when: String, rule: Rule) -> bool {
     let Some(when) = checked(when).ok().filter(|_| rules.len() + 1 < RULES_MAX) else {
-        out.skip(name, "actions and policies for whose conditions event rules have no room");
+        out.skip(name, "actions and policies whose conditions exceed the limits for event rules");
         return false;
     };
     // The number makes it unique in its list.
@@ -242,10 +246,7 @@ fn notification_policy(out: &mut Builder, account: &Field, policy: &Field) -> No
     let close = Some(delay(&policy["autoCloseAction"]["duration"])).filter(|after| *after > 0);
     let others = ["autoRestartAction", "deduplicationAction"].map(|action| !policy[action].is_default());
     if others.contains(&true) || (pause.is_none() && !delayed.is_default()) {
-        out.skip(
-            &name,
-            "actions of notification policies other than to suppress, to close, and to delay for up to a day",
-        );
+        out.skip(&name, "notification policy actions other than suppress, close, and delay for up to a day");
         delayed.ignore(&["delayOption", "untilHour", "untilMinute"]);
     }
     let suppress = policy["suppress"] == true;

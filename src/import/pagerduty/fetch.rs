@@ -17,8 +17,7 @@ const LIST_MAX: usize = 10_000;
 const OVERRIDES_SPAN: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 const OVERRIDES_SPANS: u32 = 4;
 /// Lists of what acts on incidents there and is not imported. Only `pd` has the last.
-const OTHERS: [&str; 5] =
-    ["webhook_subscriptions", "extensions", "incident_workflows", "business_services", "calendars"];
+const OTHERS: [&str; 4] = ["webhook_subscriptions", "extensions", "incident_workflows", "calendars"];
 
 /// An account as the API returned it.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -45,6 +44,11 @@ pub struct Account {
     pub orchestrations: Vec<Value>,
     pub rulesets: Vec<Value>,
     pub priorities: Vec<Value>,
+    pub business_services: Vec<Value>,
+    /// Dependencies between services of both kinds. Each is listed by both of its sides.
+    pub relationships: Vec<Value>,
+    /// With their `users`, `teams` and `escalation_policies`.
+    pub tags: Vec<Value>,
     /// The latest, each with its first `alert`, and with its `log` if somebody may have changed it.
     pub incidents: Vec<Value>,
     /// The configuration, if the source is a `pd`.
@@ -115,6 +119,7 @@ pub async fn fetch(
         account.read_handoff_rules(client, &mut progress).await?;
         account.read_event_rules(client, &mut progress).await?;
     }
+    account.read_catalog(client, &mut progress).await?;
     for name in OTHERS {
         let objects = account.listed(client, name).await?;
         let called = |it: &Value| {
@@ -132,7 +137,7 @@ impl Account {
     fn optional<T: Default>(&mut self, what: &'static str, asked: Result<T, Error>) -> Result<T, Error> {
         match asked {
             Err(Error::NotFound { .. } | Error::PdOnly { .. }) => Ok(T::default()),
-            Err(Error::Auth { message } | Error::Refused { message, .. }) => {
+            Err(Error::Auth { message, .. } | Error::Refused { message, .. }) => {
                 self.refused.insert(what, message);
                 Ok(T::default())
             }
@@ -166,9 +171,39 @@ impl Account {
     ) -> Result<(), Error> {
         const FIELD: &str = "oncall_handoff_notification_rules";
         for index in 0..self.users.len() {
-            progress("rules for handoffs", index as u64, self.users.len() as u64);
+            progress("handoff notification rules", index as u64, self.users.len() as u64);
             let path = format!("/users/{}/{FIELD}", id(&self.users[index]));
-            self.users[index][FIELD] = self.part(client, "rules for handoffs", path, FIELD).await?;
+            self.users[index][FIELD] = self.part(client, "handoff notification rules", path, FIELD).await?;
+        }
+        Ok(())
+    }
+
+    /// Business services, dependencies and tags.
+    async fn read_catalog(&mut self, client: &Client, progress: &mut Progress<'_>) -> Result<(), Error> {
+        self.business_services = self.listed(client, "business_services").await?;
+        let technical = self.services.iter().map(|service| format!("technical_services/{}", id(service)));
+        let business =
+            self.business_services.iter().map(|service| format!("business_services/{}", id(service)));
+        let services: Vec<String> = technical.chain(business).collect();
+        for (done, service) in (0..).zip(&services) {
+            progress("service dependencies", done, services.len() as u64);
+            let path = format!("/service_dependencies/{service}");
+            if let Value::Array(found) =
+                self.part(client, "service dependencies", path, "relationships").await?
+            {
+                self.relationships.extend(found);
+            }
+        }
+        let tags = self.listed(client, "tags").await?;
+        let total = tags.len() as u64;
+        for (done, mut tag) in (0..).zip(tags) {
+            progress("tags", done, total);
+            for kind in ["users", "teams", "escalation_policies"] {
+                let request = Request::get(format!("/tags/{}/{kind}", id(&tag)));
+                let tagged = list(client, &request, kind, &mut self.truncated).await;
+                tag[kind] = self.optional("tags", tagged)?.into();
+            }
+            self.tags.push(tag);
         }
         Ok(())
     }
@@ -190,7 +225,7 @@ impl Account {
         self.rulesets = self.listed(client, "rulesets").await?;
         self.priorities = self.listed(client, "priorities").await?;
         for index in 0..self.services.len() {
-            progress("rules of services", index as u64, self.services.len() as u64);
+            progress("service rules", index as u64, self.services.len() as u64);
             let id = id(&self.services[index]);
             let path = format!("/event_orchestrations/services/{id}");
             let orchestration = self.part(client, WHAT, path.clone(), "orchestration_path").await?;

@@ -52,7 +52,10 @@ fn entrance(out: &mut Builder, service: &str, entrances: &[Entrance]) -> Option<
     let possible =
         if named.is_empty() { entrances.iter().filter(|it| it.leads_anywhere).collect() } else { named };
     if possible.len() > 1 {
-        out.skip(service, "the proof for alerts that several orchestrations or rulesets may have routed to");
+        out.skip(
+            service,
+            "routing verification for alerts that could have come from several orchestrations or rulesets",
+        );
     }
     let [only] = possible[..] else { return None };
     Some((only.service.clone(), only.integration.clone()))

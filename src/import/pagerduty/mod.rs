@@ -3,7 +3,7 @@
 //! [`fetch()`] sends the requests, [`translate()`] is pure. `pd` has the same API, so the account may also be one of
 //! another `pd`, whose export adds what that API does not show.
 
-mod conditions;
+mod catalog;
 mod fetch;
 mod history;
 mod orchestrations;
@@ -15,6 +15,7 @@ mod shifts;
 #[cfg(test)]
 mod tests;
 mod translate;
+mod whole_orchestration;
 
 pub use fetch::{Account, fetch};
 pub use translate::translate;
@@ -84,7 +85,7 @@ fn team_names(out: &mut Builder, teams: &Field, what: &str) -> Vec<String> {
     for team in items(teams) {
         match out.team_names(&target(team)) {
             Some(name) => names.extend(name),
-            None => out.note(what, "a team that is not carried over"),
+            None => out.note(what, "one of its teams was not imported"),
         }
     }
     names

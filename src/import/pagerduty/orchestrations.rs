@@ -5,14 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use pd_base::kind::Kind;
+use pd_base::kind::{EVENTS_V2, Kind};
 use pd_domain::event::ellipsis;
-use pd_domain::expression::CHARS_MAX;
+use pd_domain::expression::{CHARS_MAX, pcl};
 use pd_domain::rule::{NAME_CHARS_MAX, PAUSE_MAX};
-use pd_wire::configuration::{DurationValue, Integration, Rule, Service};
+use pd_wire::configuration::{DurationValue, Integration, Orchestration, Rule, Service};
 use serde_json::Value;
 
-use super::{Account, HEAD, Names, conditions, read, services, verbatim};
+use super::{Account, HEAD, Names, read, services, verbatim, whole_orchestration};
 use crate::builder::Builder;
 use crate::field::{Field, given, items, text};
 use crate::json::{self, literal};
@@ -62,6 +62,7 @@ pub(super) fn unsilence(out: &mut Builder, service: &mut Service) {
     for rule in service.event_rules.iter_mut().flatten() {
         had_any |= take_silence(rule);
     }
+    had_any |= service.orchestration.as_mut().is_some_and(whole_orchestration::take_silence);
     if had_any {
         out.skip(&service.name, UNSURE);
     }
@@ -90,11 +91,11 @@ fn first_set<'a>(out: &mut Builder, owner: &str, path: &'a Field) -> Vec<(String
                 rule.dismiss();
                 out.skip(
                     &format!("{owner} / {}", text(&set["id"])),
-                    "further sets of rules in orchestrations",
+                    "additional rule sets in orchestrations",
                 );
             } else if rule["disabled"] == true {
                 rule.dismiss();
-                out.skip(&format!("{owner} / {title}"), "rules of orchestrations that are switched off");
+                out.skip(&format!("{owner} / {title}"), "disabled orchestration rules");
             } else {
                 found.push((title, rule));
             }
@@ -104,17 +105,28 @@ fn first_set<'a>(out: &mut Builder, owner: &str, path: &'a Field) -> Vec<(String
 }
 
 fn condition(rule: &Field) -> Result<String, &'static str> {
-    conditions::any_of(items(&rule["conditions"]).map(|condition| text(&condition["expression"])))
+    pcl::any_of(items(&rule["conditions"]).map(|condition| text(&condition["expression"])))
 }
 
-/// The first rule that matches decides.
+/// Keeps an orchestration that is fully supported. Of any other, the first set becomes event rules, of which the first
+/// that matches decides.
 fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priorities: &Names) {
     let path = Field::from(given["orchestration"].clone());
     if json::items(&given["rules"]).next().is_some() {
-        out.skip(
-            &service.name,
-            "event rules of services, which came before orchestrations; here their alerts page",
-        );
+        out.skip(&service.name, "legacy service event rules (pd pages for their alerts)");
+    }
+    // Other formats fill the fields that conditions read in another way here.
+    let takes_only_events = service
+        .integrations
+        .iter()
+        .flatten()
+        .all(|integration| integration.kind.as_deref().is_none_or(|kind| kind == EVENTS_V2));
+    if given["active"] == true
+        && takes_only_events
+        && let Some(whole) = whole_orchestration::translate(&given["orchestration"], priorities)
+    {
+        service.orchestration = Some(whole).filter(|whole| *whole != Orchestration::default());
+        return;
     }
     let mut found = first_set(out, &service.name, &path);
     if !path["catch_all"].is_default() {
@@ -122,22 +134,21 @@ fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priori
     }
     if given["active"] != true {
         if !found.is_empty() {
-            out.skip(&service.name, "orchestrations of services that are not active");
+            out.skip(&service.name, "inactive service orchestrations");
         }
         return;
     }
-    // Other formats fill the fields that conditions read in another way here.
-    let takes_only_events = service.integrations.iter().flatten().all(|it| it.kind.is_none());
     let (mut before, mut rules) =
         (if takes_only_events { Before::Understood } else { Before::Unsure }, Vec::new());
     for (name, given) in found {
         let title = format!("{} / {name}", service.name);
-        let room = if rules.len() < RULES_MAX { Ok(()) } else { Err("no room among the service's rules") };
+        let room =
+            if rules.len() < RULES_MAX { Ok(()) } else { Err("no room left under the service's rule limit") };
         let when = match room.and_then(|()| condition(given)) {
             Ok(when) => Some(when).filter(|when| when != "true"),
             Err(why) => {
                 given.dismiss();
-                out.skip(&title, &format!("rules of orchestrations with {why}"));
+                out.skip(&title, &format!("orchestration rules with {why}"));
                 before = Before::Unsure;
                 continue;
             }
@@ -152,7 +163,7 @@ fn service_rules(out: &mut Builder, given: &Value, service: &mut Service, priori
         }
         rules.push(rule);
     }
-    out.list_unread("orchestrations of services", &service.name, &path);
+    out.list_unread("service orchestrations", &service.name, &path);
     service.event_rules = Some(rules).filter(|rules| !rules.is_empty());
 }
 
@@ -200,7 +211,7 @@ impl Router<'_> {
         if has_global {
             out.skip(
                 &service.name,
-                "global rules of orchestrations, which change or silence events before they are routed",
+                "global orchestration rules, which change or suppress events before routing",
             );
         }
         let mut before = if global.is_object() && !has_global { Before::Understood } else { Before::Unsure };
@@ -216,7 +227,7 @@ impl Router<'_> {
                 route.dismiss();
                 out.skip(
                     &title,
-                    &format!("routes with {why}; their alerts take the next route, or page an administrator"),
+                    &format!("routes with {why} (their alerts take the next route, or page an admin)"),
                 );
                 before = Before::Unsure;
             }
@@ -244,20 +255,20 @@ impl Router<'_> {
     ) -> Result<(), &'static str> {
         if route["actions"]["dynamic_route_to"].is_object() {
             entrance.leads_anywhere = true;
-            return Err("a service that the event names");
+            return Err("a dynamic target service");
         }
         let name = self.names.get(text(&route["actions"]["route_to"]));
         let target = self.services.iter_mut().find(|it| Some(&it.name) == name);
-        let target = target.ok_or("a service that is not carried over")?;
+        let target = target.ok_or("a target service that was not imported")?;
         entrance.leads_to.insert(target.name.clone());
         let when = format!("service == {} and ({})", literal(&entrance.service), condition(route)?);
         let when = Some(out.checked_global(when)?);
         if !route.is_understood() {
-            return Err("fields that the import does not understand");
+            return Err("unsupported fields");
         }
         if before == Before::Unsure {
             if target.disabled {
-                return Err("a disabled service, after something that is left out");
+                return Err("a route to a disabled service that comes after a rule that was not imported");
             }
             unsilence(out, target);
         }
@@ -276,7 +287,7 @@ impl Router<'_> {
         given.ignore(&["type", "team", "creator", "updater"]);
         let (service, entrance) =
             self.entrance(out, given, items(&given["routing_keys"]).map(|key| ("", key)))?;
-        out.skip(&service.name, "rules of rulesets; here what is sent to their keys pages an administrator");
+        out.skip(&service.name, "ruleset rules (events sent to their keys page an admin)");
         self.services.push(service);
         Some(Entrance { leads_anywhere: true, ..entrance })
     }
@@ -297,13 +308,13 @@ impl Router<'_> {
                     integrations.push(Integration { name, key: Some(key), ..Integration::default() })
                 }
                 None => {
-                    out.skip(&wanted, "keys of orchestrations and rulesets that are no routing keys here")
+                    out.skip(&wanted, "orchestration and ruleset keys that are not valid pd routing keys")
                 }
             }
         }
         let Some(integration) = integrations.first().map(|first| first.name.clone()) else {
             owner.dismiss();
-            out.skip(&wanted, "orchestrations and rulesets without a key of their own");
+            out.skip(&wanted, "orchestrations and rulesets without their own key");
             return None;
         };
         let name = out.unique_name(Kind::Service, &wanted);

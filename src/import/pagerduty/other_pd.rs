@@ -11,7 +11,9 @@ use crate::layers::seconds;
 /// `None`: the source is no `pd`, or a newer one, which is listed.
 pub(super) fn export(out: &mut Builder, account: &Account) -> Option<Configuration> {
     let unreadable = |error| {
-        let why = format!("its export cannot be read ({error}); import with the source's release");
+        let why = format!(
+            "cannot read the source's export ({error}); run the import with the same pd release as the source"
+        );
         out.note("event rules, pauses, heartbeats, team channels and forwards", &why);
     };
     serde_json::from_value(account.export.clone()?).map_err(unreadable).ok()
@@ -22,16 +24,17 @@ pub(super) fn add(out: &mut Builder, export: Configuration) {
     for exported in export.services.into_iter().flatten() {
         let Some(service) = services.iter_mut().find(|it| it.name == exported.name) else { continue };
         (service.auto_pause, service.grouping) = (exported.auto_pause, exported.grouping);
+        service.orchestration = exported.orchestration;
         service.event_rules = exported.event_rules.filter(|rules| !rules.is_empty());
     }
     let is_here = |name: &String| services.iter().any(|service| service.name == *name);
     for mut heartbeat in export.heartbeats.into_iter().flatten() {
         if !is_here(&heartbeat.service) {
-            out.skip(&heartbeat.name, "heartbeats of services that are not carried over");
+            out.skip(&heartbeat.name, "heartbeats whose service was not imported");
             continue;
         }
         if heartbeat.key.take_if(|key| placeholder_id(key).is_some()).is_some() {
-            out.skip(&heartbeat.name, "keys of heartbeats, which this token may not see");
+            out.skip(&heartbeat.name, "heartbeat keys that this token cannot read");
         }
         out.file.heartbeats.get_or_insert_default().push(heartbeat);
     }
@@ -39,7 +42,7 @@ pub(super) fn add(out: &mut Builder, export: Configuration) {
     if rules.iter().flat_map(|rule| &rule.route).all(is_here) {
         out.file.event_rules = Some(rules).filter(|rules| !rules.is_empty());
     } else {
-        out.note("the global event rules", "one of them routes to a service that is not carried over");
+        out.note("global event rules", "one of them routes to a service that was not imported");
         services.iter_mut().for_each(|service| unsilence(out, service));
     }
     out.file.services = Some(services);
@@ -49,7 +52,7 @@ pub(super) fn add(out: &mut Builder, export: Configuration) {
         let delays =
             user.notification_rules.iter().flatten().flat_map(|it| it.delay.iter().chain(&it.before));
         if delays.map(seconds).any(|seconds| !seconds.is_multiple_of(60)) {
-            out.skip(&user.email, "seconds in notification rules, which are rounded up to minutes");
+            out.skip(&user.email, "notification rule delays with seconds (rounded up to whole minutes)");
         }
     }
 }

@@ -45,7 +45,7 @@ pub(super) fn user(out: &mut Builder, user: &Field) -> User {
         match method.map(|contact_method| NotificationRule { contact_method, ..rule }) {
             Some(rule) if rules.contains(&rule) => {}
             Some(rule) => rules.push(rule),
-            None => out.note(&what, "a notification rule whose contact method is not carried over"),
+            None => out.note(&what, "a notification rule whose contact method was not imported"),
         }
     }
     User {
@@ -96,19 +96,17 @@ fn contact_method(method: &Field) -> Result<ContactMethod, String> {
     let label = text(&method["label"]).to_owned();
     let kind = match Channel::of_contact_type(given) {
         Some(Channel::Push) => {
-            return Err(format!("the push notification `{label}`: it belongs to the vendor's app"));
+            return Err(format!("push contact method `{label}`, which works only with the vendor's app"));
         }
         Some(channel) => channel.name(),
         None => {
-            return Err(format!(
-                "the contact method `{label}` of the type {given}: `pd` cannot send that way"
-            ));
+            return Err(format!("contact method `{label}`, which has the unsupported type {given}"));
         }
     };
     let country_code = method["country_code"].read(|code| u16::try_from(Value::as_u64(code)?).ok());
     let given = text(&method["address"]);
     if placeholder_id(given).is_some() {
-        return Err(format!("the contact method `{label}`: only an administrator's token sees its address"));
+        return Err(format!("contact method `{label}`, whose address is visible only with an admin token"));
     }
     let checked = match kind {
         "email" => address::email(given).map(drop),
@@ -116,7 +114,7 @@ fn contact_method(method: &Field) -> Result<ContactMethod, String> {
         "webhook" => address::url(given).map(drop),
         _ => Ok(()),
     };
-    checked.map_err(|refused| format!("the contact method `{label}`: {refused}"))?;
+    checked.map_err(|refused| format!("contact method `{label}`: {refused}"))?;
     Ok(ContactMethod {
         kind: kind.to_owned(),
         label,
@@ -131,21 +129,23 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
     let name = names.get(&id(team)).cloned().unwrap_or_default();
     let what = format!("team `{name}`");
     team.ignore(&["type", "name"]);
-    if !target(&team["parent"]).is_empty() {
-        out.note(&what, "that it is within another team");
+    let parent_id = target(&team["parent"]);
+    let parent = names.get(&parent_id).cloned();
+    if parent.is_none() && !parent_id.is_empty() {
+        out.note(&what, "its parent team");
     }
     if team["default_role"].one_of(&[("manager", false), ("none", true)]) == Some(true) {
-        out.note(&what, "that it is private: here all users see its incidents");
+        out.note(&what, "its private visibility (in pd, all users can see its incidents)");
     }
     let mut members = Vec::new();
     for member in items(&team["members"]) {
         let mut role = text(&member["role"]);
         let Some(email) = out.emails.get(&target(&member["user"])).cloned() else {
-            out.note(&what, "a member who is not there any more");
+            out.note(&what, "a member who no longer exists");
             continue;
         };
         if !ROLES.contains(&role) {
-            out.note(&what, &format!("the role `{role}` of {email}, who is an observer here"));
+            out.note(&what, &format!("the role `{role}` for {email} (imported as an observer)"));
             role = "observer";
         }
         members.push(Member { user: email, role: Some(role.to_owned()) });
@@ -153,7 +153,7 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
     let description = verbatim(&team["description"]);
     let test = &team["test_before_shift_in_minutes"];
     let test_before_shift = seconds(test).map(|_| minutes(test));
-    out.team(id(team), Team { name, description, members: Some(members), test_before_shift });
+    out.team(id(team), Team { name, description, parent, members: Some(members), test_before_shift });
 }
 
 /// At PagerDuty a team gives rights; here only the user's role does. Call it when teams and policies are translated.
@@ -171,13 +171,21 @@ pub(super) fn settle_roles(out: &mut Builder) {
     for user in &mut users {
         let Some(role @ ("observer" | "restricted_access")) = user.role.as_deref() else { continue };
         if role == "restricted_access" {
-            out.skip(&user.email, "restricted access; here these users see everything");
+            out.skip(&user.email, "restricted access (these users can see everything in pd)");
         }
         if responding.contains(&user.email) {
-            out.skip(&user.email, "rights that a team gives; here these users are `limited_user`, and act on the incidents of all teams");
+            out.skip(
+                &user.email,
+                "team-level permissions (these users become `limited_user` and can act on any \
+                team's incidents)",
+            );
             user.role = Some("limited_user".to_owned());
         } else if paged.contains(&user.email) {
-            out.skip(&user.email, "observers who are paged; here their tokens cannot acknowledge unless they become `limited_user`");
+            out.skip(
+                &user.email,
+                "observers who get paged (their tokens cannot acknowledge incidents unless you \
+                change their role to `limited_user`)",
+            );
         }
     }
     out.file.users = Some(users);

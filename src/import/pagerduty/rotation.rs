@@ -14,7 +14,7 @@ const USERS_MAX: u64 = 100;
 const TURN_MAX: u64 = 366 * DAY;
 const TURN_MIN: u64 = 15 * 60;
 
-const UNREADABLE: &str = "a rule of recurrence that cannot be read";
+const UNREADABLE: &str = "an invalid recurrence rule";
 
 /// How shifts follow each other.
 enum ShiftPattern {
@@ -33,13 +33,13 @@ enum ShiftPattern {
 pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec<Vec<Layer>>, &'static str> {
     let at = |name: &str| time(&event[name]["date_time"]);
     let (Some(first), Some(end)) = (at("start_time"), at("end_time")) else {
-        return Err("times that cannot be read");
+        return Err("invalid times");
     };
     let begins = zone.civil(first);
     // In civil time, so that a week has seven days when the clocks change, too.
     let length = u64::try_from(zone.civil(end).duration_since(begins).as_secs()).unwrap_or_default();
     if length == 0 {
-        return Err("shifts that end before they begin");
+        return Err("shifts that end before they start");
     }
     let pace = shift_pattern(&parse_recurrence(&event["recurrence"])?, begins, length)?;
     let strategy = &event["assignment_strategy"];
@@ -56,7 +56,7 @@ pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec
         ShiftPattern::Weekly(days) => return shifts.layers_by_day(users, each, days).map(|it| vec![it]),
     };
     if !(TURN_MIN..=TURN_MAX).contains(&turn) {
-        return Err("turns that are too short or too long");
+        return Err("shifts that are too short or too long");
     }
     Ok(vec![vec![shifts.build_layer(users.to_vec(), turn, &pace, "")]])
 }
@@ -76,7 +76,7 @@ fn parse_recurrence(recurrence: &Value) -> Result<Recurrence, &'static str> {
     let line = match (lines.next(), lines.next()) {
         (Some(line), None) => line.to_uppercase(),
         (None, _) => return Err("shifts that do not recur"),
-        (Some(_), Some(_)) => return Err("dates that are added or left out"),
+        (Some(_), Some(_)) => return Err("added or excluded dates"),
     };
     let (mut unit, mut every, mut days) = (0, 1, Vec::new());
     for part in line.trim().trim_start_matches("RRULE:").split(';').filter(|part| !part.is_empty()) {
@@ -84,17 +84,17 @@ fn parse_recurrence(recurrence: &Value) -> Result<Recurrence, &'static str> {
             ("FREQ", "HOURLY") => unit = HOUR,
             ("FREQ", "DAILY") => unit = DAY,
             ("FREQ", "WEEKLY") => unit = WEEK,
-            ("FREQ", "MONTHLY" | "YEARLY") => return Err("turns of a month or a year"),
+            ("FREQ", "MONTHLY" | "YEARLY") => return Err("monthly or yearly shifts"),
             ("INTERVAL", number) => every = number.parse().map_err(|_| UNREADABLE)?,
             ("BYDAY", named) => {
                 for name in named.split(',') {
                     let day = ["MO", "TU", "WE", "TH", "FR", "SA", "SU"].iter().position(|it| *it == name);
-                    days.push(day.ok_or("days of a month")? as u64);
+                    days.push(day.ok_or("a day-of-month recurrence")? as u64);
                 }
             }
             // The first day of a week matters only if weeks are skipped, which layers do not support.
             ("WKST", _) => {}
-            _ => return Err("a rule of recurrence that is more than days and weeks"),
+            _ => return Err("a recurrence rule other than plain daily or weekly"),
         }
     }
     if unit == 0 || !(1..=1_000).contains(&every) {
@@ -115,7 +115,7 @@ fn shift_pattern(rule: &Recurrence, begins: DateTime, length: u64) -> Result<Shi
         return Ok(ShiftPattern::Continuous(length));
     }
     if unit == HOUR || every > 1 {
-        return Err("pauses between the shifts");
+        return Err("gaps between shifts");
     }
     if unit == DAY && days.is_empty() {
         days = (0..7).collect();
@@ -174,13 +174,13 @@ impl ShiftSeries<'_> {
     fn layers_by_day(&self, users: &[String], each: u64, days: &[u64]) -> Result<Vec<Layer>, &'static str> {
         let next = days.iter().skip(1).copied().chain(days.first().map(|first| first + 7));
         if days.iter().zip(next).any(|(day, next)| (next - day) * DAY < self.length) {
-            return Err("shifts that begin before the one before has ended");
+            return Err("overlapping shifts");
         }
         let (shifts, people) = (days.len() as u64, users.len() as u64);
         let round = people.saturating_mul(each);
         let weeks = round / common_divisor(round, shifts);
         if weeks > USERS_MAX {
-            return Err("turns that repeat after years");
+            return Err("a cycle that takes years to repeat");
         }
         let mut orders: Vec<(Vec<String>, Vec<u64>)> = Vec::new();
         for (place, day) in (0u64..).zip(days) {
@@ -284,11 +284,11 @@ mod tests {
             );
         }
         for (rule, shift, why) in [
-            ("RRULE:FREQ=MONTHLY", week, "a month"),
-            ("RRULE:FREQ=WEEKLY;INTERVAL=2", week, "pauses"),
-            ("RRULE:FREQ=WEEKLY;COUNT=4", week, "more than"),
-            ("RRULE:FREQ=DAILY", week, "before the one before"),
-            ("RRULE:every now and then", week, "cannot be read"),
+            ("RRULE:FREQ=MONTHLY", week, "monthly or yearly"),
+            ("RRULE:FREQ=WEEKLY;INTERVAL=2", week, "gaps between shifts"),
+            ("RRULE:FREQ=WEEKLY;COUNT=4", week, "other than plain daily or weekly"),
+            ("RRULE:FREQ=DAILY", week, "overlapping shifts"),
+            ("RRULE:every now and then", week, "invalid recurrence rule"),
         ] {
             let found = describe(rule, shift, 1, "ab").unwrap_err();
             assert!(found.contains(why), "{rule}: {found}");

@@ -6,6 +6,7 @@ use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
 use pd_domain::service::RoutingKey;
+use pd_domain::vendor::Vendor;
 use pd_wire::configuration::{DurationValue, Grouping, Integration, Service, SupportHours, Weekly, Window};
 use serde_json::Value;
 
@@ -45,8 +46,7 @@ pub(super) fn services(out: &mut Builder, account: &Account, catalog: &mut Catal
             // Another `pd` pauses every alert; its export says for how long.
             let pause = &it["auto_pause_notifications_parameters"];
             if pause["enabled"] == true && account.export.is_none() {
-                let why =
-                    "pauses of the alerts that PagerDuty takes for transient; here all alerts page at once";
+                let why = "auto-pause for transient alerts (pd pages immediately for all alerts)";
                 out.skip(text(&it["name"]), why);
             }
             pause.ignore(&["timeout", "recommended_timeout"]);
@@ -74,14 +74,17 @@ fn service(
     let what = format!("service `{name}`");
     let Some(policy) = catalog.policies.get(&target(&service["escalation_policy"])).cloned() else {
         service.dismiss();
-        out.note(&what, "its escalation policy is not carried over");
+        out.note(&what, "its escalation policy was not imported");
         catalog.services.remove(&id(service));
         return None;
     };
     let teams = team_names(out, &service["teams"], &what);
     let owners = out.file.escalation_policies.iter().flatten().find(|it| it.name == policy);
     if !teams.iter().all(|team| owners.is_some_and(|it| it.teams.iter().flatten().any(|it| it == team))) {
-        out.skip(&name, "teams of services; here a service belongs to the teams of its policy");
+        out.skip(
+            &name,
+            "teams assigned to services (in pd, a service belongs to its escalation policy's teams)",
+        );
     }
     let rule = &service["incident_urgency_rule"];
     let by_hours = rule["type"].one_of(&[("use_support_hours", true), ("constant", false)]) == Some(true);
@@ -164,22 +167,19 @@ fn grouping(
         "time" => Grouping { fields: None, any: false, within: timeout },
         "content_based" => {
             let within = window.or(recommended).unwrap_or_else(|| {
-                out.note(
-                    what,
-                    "the window of its grouping, which the API did not name: it is 5 minutes here",
-                );
+                out.note(what, "its grouping window, which the API did not return (set to 5 minutes)");
                 DurationValue::Seconds(WINDOW_MIN)
             });
             Grouping { fields: Some(fields), any, within: Some(within) }
         }
         other => {
             given.dismiss();
-            out.note(what, &format!("{other} grouping of alerts: here each alert pages"));
+            out.note(what, &format!("{other} alert grouping (pd pages for each alert)"));
             return None;
         }
     };
     if !config.is_understood() {
-        out.note(what, "a grouping of alerts that is not understood: here each alert pages");
+        out.note(what, "unsupported alert grouping settings (pd pages for each alert)");
         return None;
     }
     Some(grouping)
@@ -193,7 +193,7 @@ fn grouping_setting(out: &mut Builder, setting: &Field) -> Vec<(String, Option<G
     if services.len() > 1 {
         out.note(
             &what,
-            &format!("it joins alerts of {} services; here each service groups its own", services.len()),
+            &format!("grouping across {} services (pd groups alerts per service)", services.len()),
         );
     }
     let grouping = grouping(out, &what, setting, seconds);
@@ -208,6 +208,10 @@ fn integration(
 ) -> Option<Integration> {
     let what = format!("service `{service}`");
     let name = given["name"].as_str().or(given["summary"].as_str()).unwrap_or("Events").to_owned();
+    // Another `pd` has its own IDs for some vendors, but the same names.
+    let vendor = ["id", "summary"].iter().find_map(|field| Vendor::named(given["vendor"][field].as_str()?));
+    let vendor_type = vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name());
+    let vendor = vendor.map(|vendor| vendor.name.to_owned());
     let is_mail = given["integration_email"].is_string();
     let is_setting = |field: &str| field.contains("email") || OWN_SETTINGS.contains(&field);
     let (kind, key) = read(out, "integrations", given, |out, it| {
@@ -216,7 +220,9 @@ fn integration(
         if it["signed"] == true {
             out.note(
                 &what,
-                &format!("the secret of `{name}`: until it is set again, requests need no signature"),
+                &format!(
+                    "the signing secret for `{name}` (unsigned requests are accepted until you set it again)"
+                ),
             );
         }
         let kind = text(&it["type"]);
@@ -231,32 +237,37 @@ fn integration(
     let settings = match settings {
         Ok(settings) => Some(settings).filter(|it| !it.is_empty()),
         Err(error) => {
-            out.note(&what, &format!("the integration `{name}`: {error}"));
+            out.note(&what, &format!("integration `{name}`: {error}"));
             return None;
         }
     };
     if is_mail {
         out.note(
             &what,
-            &format!("the delivery of mail to `{name}`: its senders must reach this installation"),
+            &format!("email delivery to `{name}` (point its alert sources at this installation)"),
         );
         let kind = Some(IntegrationKind::Email.type_name().to_owned());
-        return Some(Integration { name, kind, settings, ..Integration::default() });
+        return Some(Integration { name, vendor, kind, settings, ..Integration::default() });
     }
     let sender = IntegrationKind::of_type(&kind);
     if !kind.is_empty() && sender.type_name() != kind {
         let why = format!(
-            "the format of `{name}` ({kind}): try its sender, which may need a webhook with templates"
+            "the payload format of `{name}` ({kind}); test the alert source, which may need a webhook \
+             integration with templates"
         );
         out.note(&what, &why);
     } else if settings.is_none() && sender != IntegrationKind::Opsgenie {
         catalog.integrations.insert(json::id(given), (service.to_owned(), name.clone()));
     }
     if key.is_none() {
-        out.note(&what, &format!("the integration `{name}`, which has no key of 32 characters"));
+        out.note(
+            &what,
+            &format!("the key for integration `{name}`, which is missing or not 32 characters long"),
+        );
     }
-    let kind = (!kind.is_empty() && kind != EVENTS_V2).then_some(kind);
-    Some(Integration { name, kind, key: Some(key?), settings, secret: None })
+    let is_default = kind.is_empty() || (kind == EVENTS_V2 && vendor_type == EVENTS_V2);
+    let kind = (!is_default).then_some(kind);
+    Some(Integration { name, vendor, kind, key: Some(key?), settings, secret: None })
 }
 
 /// `None`: it is hidden, or no key here.
@@ -272,14 +283,14 @@ pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Op
     for service in items(&window["services"]) {
         match catalog.services.get(&target(service)) {
             Some(name) => services.push(name.clone()),
-            None => out.note(&what, "a service that is not carried over"),
+            None => out.note(&what, "one of its services was not imported"),
         }
     }
     // Only `pd` has conditions and recurring windows. One with a condition and no services covers them all.
     let when = verbatim(&window["condition"]);
     if services.is_empty() && (when.is_none() || items(&window["services"]).len() > 0) {
         window.dismiss();
-        out.note(&what, "it is for no service");
+        out.note(&what, "the window has no services");
         return None;
     }
     let recurrence = &window["recurrence"];
@@ -294,7 +305,10 @@ pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Op
         ["start_time", "end_time"].map(|it| verbatim(&window[it]).filter(|_| weekly.is_none()));
     window.ignore(&super::HEAD);
     if !window.is_understood() {
-        out.note(&what, "it has fields that are not understood, so alerts page during it");
+        out.note(
+            &what,
+            "the maintenance window uses unsupported fields, so it will not stop alerts from paging",
+        );
         return None;
     }
     Some(Window { start, end, description, services, when, weekly })

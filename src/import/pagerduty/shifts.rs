@@ -63,7 +63,7 @@ pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
             }
             Err(why) => {
                 single.insert(id(rotation));
-                out.note(&what, &format!("{why}; the shifts of the next year are carried over as overrides"));
+                out.note(&what, &format!("{why}; the next year of shifts is imported as overrides"));
             }
         }
     }
@@ -79,8 +79,8 @@ pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
     }
     let more: Vec<String> = names.iter().skip(1).map(|name| format!("`{name}`")).collect();
     if !more.is_empty() {
-        let why = "several are on call at once or by different clocks, and a schedule here has one of each";
-        out.note(&what, &format!("{why}: policies page {} with it", more.join(", ")));
+        let why = "the schedule has concurrent shifts or multiple time zones, so it was split into several schedules";
+        out.note(&what, &format!("{why}; policies also page {}", more.join(", ")));
     }
     out.name_schedule(id(schedule), names);
 }
@@ -119,11 +119,11 @@ fn turns(
                 if text(&strategy["type"]) == "every_member_assignment_strategy" {
                     continue;
                 }
-                return Err(format!("`{name}` has turns of nobody, which layers do not have"));
+                return Err(format!("`{name}` has unassigned shifts, which layers do not support"));
             }
             match out.emails.get(text(&member["user_id"])) {
                 Some(email) => users.push(email.clone()),
-                None => out.note(what, &format!("a user of `{name}` who is not there any more")),
+                None => out.note(what, &format!("a user in `{name}` who no longer exists")),
             }
         }
         if users.is_empty() {
@@ -132,10 +132,10 @@ fn turns(
         }
         let zone = event["start_time"]["time_zone"].as_str().unwrap_or(own_zone);
         let Some(clock) = Zone::named(zone) else {
-            return Err(format!("`{name}` is by the unknown time zone {zone}"));
+            return Err(format!("`{name}` uses the unknown time zone {zone}"));
         };
         let groups = rotation::layers(event, &users, &clock)
-            .map_err(|why| format!("`{name}` has {why}, which layers do not have"))?;
+            .map_err(|why| format!("`{name}` has {why}, which layers do not support"))?;
         found.extend(groups.into_iter().map(|turns| (zone.to_owned(), turns)));
     }
     Ok(found)
@@ -184,7 +184,7 @@ fn shifts(out: &mut Builder, schedule: &Value, single: &BTreeSet<String>, what: 
         }
     }
     if gone {
-        out.note(what, "shifts of a user who is not there any more");
+        out.note(what, "shifts for a user who no longer exists");
     }
     found
 }
@@ -219,9 +219,9 @@ fn overrides(
                 part.overrides.push(Shift { start, end, user })
             }
             (Some(_), None, ..) => {
-                out.note(what, "an override by which nobody, or nobody who is there, is on call")
+                out.note(what, "an override that is unassigned, or whose user no longer exists")
             }
-            _ => out.note(what, "an override of a rotation that is over"),
+            _ => out.note(what, "an override for a rotation that has ended"),
         }
     }
 }

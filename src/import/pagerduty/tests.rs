@@ -130,15 +130,15 @@ fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
     lists(
         &found,
         &[
-            "users with `contact_methods.blacklisted`",
-            "users with `quiet_hours`",
+            "users with the unsupported field `contact_methods.blacklisted`",
+            "users with the unsupported field `quiet_hours`",
             "`escalation_rules.escalation_rule_assignment_strategy.type`",
-            "services with `response_play",
-            "the format of `Events` (pingdom_inbound_integration)",
-            "came before orchestrations; here their alerts page: `db`",
-            "team `secret`: that it is private",
-            "belongs to the teams of its policy: `db`",
-            "schedules with `rotations.paused`",
+            "services with the unsupported field `response_play",
+            "the payload format of `Events` (pingdom_inbound_integration)",
+            "legacy service event rules (pd pages for their alerts): `db`",
+            "team `secret`: its private visibility",
+            "belongs to its escalation policy's teams): `db`",
+            "schedules with the unsupported field `rotations.paused`",
             "incident workflows: `call the boss`",
         ],
     );
@@ -150,7 +150,7 @@ fn round_robin_is_carried_over_or_said_to_be_unknown() {
         (json!({"type": "round_robin"}), true, &[] as &[&str]),
         (json!("round_robin"), true, &[]),
         (json!({"type": "assign_to_everyone"}), false, &[]),
-        (Value::Null, false, &["whether a level has round robin"]),
+        (Value::Null, false, &["a level's round-robin setting"]),
     ] {
         let found = changed(|it| {
             it.users.push(user("bob", "user"));
@@ -166,8 +166,14 @@ fn round_robin_is_carried_over_or_said_to_be_unknown() {
 #[test]
 fn whoever_responds_in_a_team_can_acknowledge() {
     for (role, in_team, is_paged, here, listed) in [
-        ("observer", "responder", true, "limited_user", &["rights that a team gives"] as &[&str]),
-        ("restricted_access", "manager", false, "limited_user", &["rights that a team", "see everything"]),
+        ("observer", "responder", true, "limited_user", &["team-level permissions"] as &[&str]),
+        (
+            "restricted_access",
+            "manager",
+            false,
+            "limited_user",
+            &["team-level permissions", "see everything"],
+        ),
         ("observer", "observer", true, "observer", &["cannot acknowledge"]),
         ("observer", "observer", false, "observer", &[]),
         ("user", "responder", true, "user", &[]),
@@ -199,7 +205,13 @@ fn what_pagerduty_decides_by_its_own_models_silences_nothing() {
     });
     lists(
         &found,
-        &["takes for transient", "intelligent grouping", "5 minutes here", "page during it", "with `only`"],
+        &[
+            "auto-pause for transient",
+            "intelligent alert grouping",
+            "set to 5 minutes",
+            "will not stop alerts from paging",
+            "unsupported field `only`",
+        ],
     );
     assert_eq!(fate(&found, "web", "down"), "web high");
     let services = found.configuration.services.unwrap();
@@ -264,11 +276,14 @@ fn a_service_s_rules_silence_only_after_rules_that_were_understood() {
     let real = "event.summary matches 'real'";
     assert_eq!(fates(rule(real, json!({})), &[]), ["web high", "paused", "web low", "suppressed"]);
     for (first, why) in [
-        (rule("event.summary matches regex 're+al'", json!({})), "with a regular expression: `web / 1. it`"),
+        (
+            rule("event.summary matches regex 're+al'", json!({})),
+            "with a regular expression other than `word|word`: `web / 1. it`",
+        ),
         (rule(real, json!({"suppress": true, "route_to": "next"})), "`sets.rules.actions.route_to`"),
         (rule(real, json!({"priority": "own"})), "`sets.rules.actions.priority`"),
     ] {
-        assert_eq!(fates(first, &[why, "page at once"]), ["web high"; 4]);
+        assert_eq!(fates(first, &[why, "pages immediately"]), ["web high"; 4]);
     }
 }
 
@@ -292,21 +307,21 @@ fn an_orchestration_s_key_goes_on_working() {
     let dynamic = |it: &mut Value| {
         it["router"]["sets"][0]["rules"][0] = json!({"actions": {"dynamic_route_to": {"source": "a"}}})
     };
-    let unsure = "page at once: `all / unrouted`, `db`";
+    let unsure = "pages immediately for these alerts): `all / unrouted`, `db`";
     assert_eq!(
-        fates(&dynamic, &["that the event names", unsure]),
+        fates(&dynamic, &["a dynamic target service", unsure]),
         ["db high", "db high", "db high", "Not routed high"]
     );
     let global = |it: &mut Value| it["global"]["catch_all"]["actions"]["severity"] = json!("info");
     assert_eq!(
-        fates(&global, &["global rules", unsure]),
+        fates(&global, &["global orchestration rules", unsure]),
         ["web high", "db high", "db high", "Not routed high"]
     );
 
     let ruleset =
         json!({"id": "S", "name": "old", "type": "default_global", "routing_keys": [format!("R{:031}", 2)]});
     let found = changed(|it| it.rulesets = vec![ruleset]);
-    lists(&found, &["rules of rulesets"]);
+    lists(&found, &["ruleset rules"]);
     assert_eq!(fate(&found, "old", "down"), "Not routed high");
 }
 
@@ -363,14 +378,14 @@ fn what_another_pd_hides_or_has_beyond_this_release_is_listed() {
         |export: Value| changed(|it| (it.export, it.orchestrations) = (Some(export), Vec::new()));
     let heartbeat = json!({"name": "backup", "service": "web", "period": "1d", "key": "(hidden PABC123)"});
     let found = with_export(json!({"heartbeats": [heartbeat]}));
-    lists(&found, &["keys of heartbeats"]);
+    lists(&found, &["heartbeat keys"]);
     assert_eq!(found.configuration.heartbeats.unwrap()[0].key, None);
-    lists(&with_export(json!({"robots": []})), &["its export cannot be read (unknown field `robots`"]);
+    lists(&with_export(json!({"robots": []})), &["cannot read the source's export (unknown field `robots`"]);
 
     let web =
         json!({"name": "web", "escalation_policy": "web", "event_rules": [{"name": "quiet", "drop": true}]});
     let found = with_export(json!({"services": [web], "event_rules": [{"name": "away", "route": "gone"}]}));
-    lists(&found, &["the global event rules", "page at once"]);
+    lists(&found, &["global event rules: one of them", "pages immediately"]);
     assert_eq!(fate(&found, "web", "down"), "web high");
 
     let found = changed(|it| it.others = vec![("calendars", "leave".to_owned())]);
@@ -422,13 +437,29 @@ fn teams_are_carried_with_their_members_and_what_is_theirs() {
         &[("ann@example.org", "observer")],
         &[],
         &[
-            "team `web`: the role `owner` of ann@example.org, who is an observer here",
-            "team `web`: a member who is not there any more",
-            "schedule `primary`: a team that is not carried over",
-            "escalation policy `p`: a team that is not carried over",
+            "team `web`: the role `owner` for ann@example.org (imported as an observer)",
+            "team `web`: a member who no longer exists",
+            "schedule `primary`: one of its teams was not imported",
+            "escalation policy `p`: one of its teams was not imported",
         ],
     );
     let within = json!({"id": "T1", "name": "web", "parent": {"id": "T2"}, "members": []});
     let found = translate(&with_teams(within, json!([])), Timestamp::EPOCH);
-    assert!(found.skipped.iter().any(|it| it == "team `web`: that it is within another team"), "{found:?}");
+    assert_eq!(found.configuration.teams.unwrap()[0].parent.as_deref(), Some("WEB (2)"));
+}
+
+#[test]
+fn a_fully_supported_orchestration_stays_an_orchestration() {
+    let found = changed(|account| {
+        let route =
+            rule("event.source == 'db-1'", json!({"route_to": "db", "priority": "first", "variables": []}));
+        let mut whole = path("service", json!([route]), json!({"escalation_policy": null}));
+        let quiet = rule("event.summary matches 'test'", json!({"suppress": true}));
+        whole["sets"].as_array_mut().unwrap().push(json!({"id": "db", "rules": [quiet]}));
+        account.services[0]["orchestration"] = whole;
+    });
+    lists(&found, &[]);
+    assert_eq!(["test", "real"].map(|summary| fate(&found, "web", summary)), ["suppressed", "web high"]);
+    let services = found.configuration.services.unwrap();
+    assert!(services[0].event_rules.is_none() && services[1].orchestration.is_none());
 }

@@ -17,7 +17,7 @@ use super::{
 use crate::builder::{Builder, TARGETS_MAX};
 use crate::field::{Field, id, items, number, text, time};
 use crate::layers::Part;
-use crate::{ImportedOverride, SourceSchedule, TranslatedAccount, json};
+use crate::{ImportedOverride, SourceId, SourceSchedule, TranslatedAccount, json};
 
 const STRATEGIES: [(&str, bool); 2] = [("round_robin", true), ("assign_to_everyone", false)];
 
@@ -56,6 +56,7 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     if let Some(export) = export {
         other_pd::add(out, export);
     }
+    super::catalog::translate(out, account, &catalog, &teams);
     history::alerts(out, &account.incidents, &catalog, &entrances);
 
     // Absences would be taken for layers that are wrong, and these replaced by overrides.
@@ -74,10 +75,10 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
 /// What could not be read, and the objects of which only the names were.
 fn list_the_rest(out: &mut Builder, account: &Account) {
     for list in &account.truncated {
-        out.note(list, "the API gives the first 10,000 only");
+        out.note(list, "the API returns only the first 10,000 results");
     }
     for (list, why) in &account.refused {
-        out.note(list, &format!("the API refused them: {why}"));
+        out.note(list, &format!("the API rejected the request: {why}"));
     }
     for (kind, name) in &account.others {
         out.skip(name, &kind.replace('_', " "));
@@ -99,14 +100,20 @@ fn missing_schedules(account: &Account) -> Vec<Value> {
 }
 
 /// Configuration files refer to objects by name, so each needs one of its own.
-fn names<'a>(out: &mut Builder, kind: Kind, noun: &str, all: impl IntoIterator<Item = &'a Value>) -> Names {
+pub(super) fn names<'a>(
+    out: &mut Builder,
+    kind: Kind,
+    noun: &str,
+    all: impl IntoIterator<Item = &'a Value>,
+) -> Names {
     let named = |object: &Value| {
         let wanted = json::text(&object["name"]).trim();
         let name = out.free_name(kind, wanted);
         if name != wanted {
-            let why = format!("there are several of that name; one is called `{name}` here");
+            let why = format!("duplicate name; one was renamed to `{name}`");
             out.note(&format!("{noun} `{wanted}`"), &why);
         }
+        out.source_ids.insert(SourceId { kind, name: name.clone(), id: json::id(object) });
         (json::id(object), name)
     };
     all.into_iter().map(named).collect()
@@ -115,7 +122,7 @@ fn names<'a>(out: &mut Builder, kind: Kind, noun: &str, all: impl IntoIterator<I
 /// An empty schedule, of which only the name is known: it keeps its policies, and their services, valid.
 fn empty_schedule(out: &mut Builder, schedule: &Value) {
     let name = schedule_name(out, &json::id(schedule));
-    let why = "the API did not give it; it is made without layers, so nobody is on call by it";
+    let why = "the API did not return this schedule, so it is created empty, with nobody on call";
     out.note(&format!("schedule `{name}`"), why);
     out.schedule_part(Schedule { name, time_zone: "UTC".to_owned(), ..Schedule::default() }, Part::default());
 }
@@ -140,12 +147,12 @@ fn layer(out: &mut Builder, layer: &Field, schedule: &str) -> Option<Layer> {
     for member in items(&layer["users"]) {
         match out.emails.get(&target(&member["user"])) {
             Some(email) => users.push(email.clone()),
-            None => out.note(&what, "a user who is not there any more"),
+            None => out.note(&what, "a user who no longer exists"),
         }
     }
     if users.is_empty() {
         layer.dismiss();
-        out.note(&what, "it has no users");
+        out.note(&what, "the layer has no users");
         return None;
     }
     let restrictions = items(&layer["restrictions"]).map(|hours| {
@@ -178,7 +185,7 @@ fn policy(out: &mut Builder, policy: &Field, names: &mut Names) -> Option<Policy
         items(&policy["escalation_rules"]).filter_map(|rule| level(out, rule, &what)).collect();
     if levels.is_empty() {
         policy.dismiss();
-        out.note(&what, "it has no level that could be carried over");
+        out.note(&what, "none of its levels could be imported");
         names.remove(&id(policy));
         return None;
     }
@@ -199,17 +206,17 @@ fn level(out: &mut Builder, rule: &Field, what: &str) -> Option<Level> {
         let users = out.user_targets([id.as_str()]);
         let found = if users.is_empty() { out.schedule_targets(&id) } else { users };
         if found.is_empty() {
-            out.note(what, "a target that is not there any more");
+            out.note(what, "a target that no longer exists");
         }
         targets.extend(found);
     }
     for more in targets.split_off(targets.len().min(TARGETS_MAX)) {
         let named = more.user.or(more.schedule).unwrap_or_default();
-        out.note(what, &format!("`{named}`: a level here has at most {TARGETS_MAX} targets"));
+        out.note(what, &format!("target `{named}`, because a level can have at most {TARGETS_MAX} targets"));
     }
     for channel in items(&rule["channels"]) {
         channel.dismiss();
-        out.note(what, &format!("its posts in the team channel `{}`", text(&channel["summary"])));
+        out.note(what, &format!("notifications to team channel `{}`", text(&channel["summary"])));
     }
     if targets.is_empty() {
         rule.dismiss();
@@ -222,7 +229,7 @@ fn level(out: &mut Builder, rule: &Field, what: &str) -> Option<Level> {
     if strategy.is_default() && items(&rule["targets"]).len() > 1 {
         out.note(
             what,
-            "whether a level has round robin, which the API did not say: all its targets are paged",
+            "a level's round-robin setting, which the API did not return (pd pages all of its targets)",
         );
     }
     let rounded = minutes(&rule["escalation_delay_in_minutes"]);
@@ -246,9 +253,7 @@ fn overrides(out: &mut Builder, account: &Account) {
             });
             match out.emails.get(&user).cloned() {
                 Some(user) => found.push(ImportedOverride { schedule: name.clone(), user, start, end }),
-                None => {
-                    out.note(&format!("an override of schedule `{name}`"), "its user is not there any more")
-                }
+                None => out.note(&format!("an override on schedule `{name}`"), "its user no longer exists"),
             }
         }
     }

@@ -67,16 +67,21 @@ pub(super) fn check_schedule(schedule: &Schedule) -> Result<(), &'static str> {
 fn check_layer(layer: &Layer) -> Result<(), &'static str> {
     let is_minute = |time: &String| Timestamp::parse(time).is_some_and(|at| at.as_millis() % 60_000 == 0);
     require(layer.end.iter().chain([&layer.rotation_start]).all(is_minute), "times with seconds")?;
-    require((HOUR..=365 * DAY).contains(&seconds(&layer.turn)), "turns below an hour or above 365 days")?;
-    require(layer.time_zone.is_none(), "layers with time zones of their own")?;
-    require(!layer.working_days, "turns of working days")
+    require(
+        (HOUR..=365 * DAY).contains(&seconds(&layer.turn)),
+        "shifts shorter than an hour or longer than 365 days",
+    )?;
+    require(layer.time_zone.is_none(), "per-layer time zones")?;
+    require(!layer.working_days, "shifts measured in working days")
 }
 
 /// The error is what it cannot express.
 pub(super) fn check_policy(policy: &Policy) -> Result<(), &'static str> {
+    let mut targets = policy.levels.iter().flat_map(|level| &level.targets);
+    require(targets.all(|target| target.team.is_none()), "teams as targets")?;
     check_name(&policy.name)?;
     require(!policy.name.contains(['\\', '/', '&', '<', '>']), "its name")?;
-    require(policy.teams.iter().flatten().count() <= 1, "several teams")?;
+    require(policy.teams.iter().flatten().count() <= 1, "multiple teams")?;
     require(policy.levels.iter().all(|level| minutes(&level.delay) > Some(0)), "delays with seconds")
 }
 

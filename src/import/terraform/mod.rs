@@ -8,6 +8,8 @@ mod limits;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use pd_base::time::{Timestamp, parse_time_of_day};
 use pd_wire::configuration::{
     Configuration, ContactMethod, DAYS, Layer, Policy, Restriction, Schedule, Service, Target, Team, User,
@@ -30,14 +32,14 @@ variable "pd_url" {
   type = string
 }
 
-# The token is taken from PAGERDUTY_TOKEN.
+# The token is read from PAGERDUTY_TOKEN.
 provider "pagerduty" {
   api_url_override = var.pd_url
 }
 "#;
 
 const PRESENT: &str = r#"
-# The rest takes over what the server has already. It may be deleted after the first apply.
+# The blocks below import resources that already exist on the server. You can delete them after the first apply.
 
 data "pagerduty_users" "present" {}
 
@@ -57,6 +59,9 @@ pub fn terraform(mut file: Configuration) -> (String, Configuration) {
     out.text += HEAD;
     let users = file.users.as_deref().unwrap_or_default();
     users.iter().for_each(|it| user(&mut out, it));
+    if let Some(teams) = &mut file.teams {
+        sort_parents_first(teams);
+    }
     keep(&mut file.teams, |it| {
         team(&mut out, it);
         it.test_before_shift.is_some()
@@ -67,7 +72,9 @@ pub fn terraform(mut file: Configuration) -> (String, Configuration) {
             false
         }
         Err(what) => {
-            out.line(&format!("\n# The provider cannot express {what}: schedules.toml fills this one."));
+            out.line(&format!(
+                "\n# The provider cannot express {what}, so this schedule is defined in schedules.toml."
+            ));
             users.iter().take(1).for_each(|anybody| empty_schedule(&mut out, it, &anybody.email));
             true
         }
@@ -115,7 +122,10 @@ fn keep<T>(list: &mut Option<Vec<T>>, is_needed: impl FnMut(&T) -> bool) {
 }
 
 fn left_out(out: &mut Writer, file: &str, name: &str, what: &str) {
-    out.line(&format!("\n# {} is only in {file}.toml: the provider cannot express {what}.", quoted(name)));
+    out.line(&format!(
+        "\n# {} is defined only in {file}.toml because the provider cannot express {what}.",
+        quoted(name)
+    ));
 }
 
 /// Without a description the provider writes one of its own.
@@ -181,8 +191,21 @@ fn contact_method(out: &mut Writer, user: &User, method: &ContactMethod) {
     }
 }
 
+/// A resource can refer only to those that were written before it.
+fn sort_parents_first(teams: &mut [Team]) {
+    let parents: BTreeMap<_, _> = teams.iter().map(|team| (team.name.clone(), team.parent.clone())).collect();
+    teams.sort_by_cached_key(|team| {
+        let ancestors = std::iter::successors(team.parent.as_ref(), |name| parents.get(*name)?.as_ref());
+        ancestors.take(parents.len()).count()
+    });
+}
+
 fn team(out: &mut Writer, team: &Team) {
-    named(out, "team", (&team.name, &team.description), |_| {});
+    named(out, "team", (&team.name, &team.description), |out| {
+        if let Some(parent) = &team.parent {
+            out.reference("parent", "team", parent);
+        }
+    });
     for member in team.members.iter().flatten() {
         out.resource("team_membership", &format!("{} {}", team.name, member.user), |out| {
             out.reference("team_id", "team", &team.name);
@@ -192,7 +215,7 @@ fn team(out: &mut Writer, team: &Team) {
     }
 }
 
-/// The provider compares their order, and the server gives them in that of their ids.
+/// The provider compares their order, and the server returns a policy's teams in the order of their IDs.
 fn teams(out: &mut Writer, names: Option<&[String]>) {
     match names.unwrap_or_default() {
         [] => {}
@@ -262,7 +285,7 @@ fn policy(out: &mut Writer, policy: &Policy) {
     });
 }
 
-fn target(out: &mut Writer, Target { user, schedule }: &Target) {
+fn target(out: &mut Writer, Target { user, schedule, team: _ }: &Target) {
     let (kind, name) = if user.is_some() { ("user", user) } else { ("schedule", schedule) };
     out.text("type", &format!("{kind}_reference"));
     out.reference("id", kind, name.as_deref().unwrap_or_default());

@@ -67,12 +67,12 @@ fn a_schedule_that_the_provider_cannot_hold_is_filled_by_its_file() {
         ("time_zone", json!("Europe/Oslo"), Some("its time zone")),
         ("time_zone", json!("America/Argentina/Buenos_Aires"), None),
         ("layers", json!([]), Some("a schedule without layers")),
-        ("layers/0/turn", json!("30m"), Some("turns below an hour")),
+        ("layers/0/turn", json!("30m"), Some("shifts shorter than an hour")),
         ("layers/0/turn", json!("1h"), None),
         ("layers/0/rotation_start", json!("2026-01-05T09:00:07Z"), Some("times with seconds")),
         ("layers/0/end", json!("2036-01-05T09:00:07Z"), Some("times with seconds")),
         ("layers/0/start", json!("2026-01-05T09:00:07Z"), None),
-        ("layers/0/working_days", json!(true), Some("turns of working days")),
+        ("layers/0/working_days", json!(true), Some("shifts measured in working days")),
     ] {
         let (main, rest) = write(changed(&format!("/schedules/0/{path}"), value));
         assert!(main.contains(what.unwrap_or("name = \"week\"")), "{path}: {main}");
@@ -97,7 +97,7 @@ fn a_policy_that_the_provider_cannot_hold_is_left_to_the_files_with_its_services
         let written =
             ["escalation_policy", "service"].map(|it| main.contains(&format!("resource \"pagerduty_{it}\"")));
         assert_eq!((written, rest.escalation_policies.is_some()), ([is_written; 2], is_in_file), "{main}");
-        assert_eq!(main.contains("\"shop\" is only in services.toml"), !is_written);
+        assert_eq!(main.contains("\"shop\" is defined only in services.toml"), !is_written);
         assert!(rest.services.is_some());
     }
 }

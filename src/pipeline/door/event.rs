@@ -59,10 +59,19 @@ pub fn read(
     let body = normalize::normalize(body, charset, key_given)?;
     match read_valid(&body, key_given) {
         Some(parsed) => Ok((parsed, Some(body.into()))),
-        None => {
-            Err(EventError::Invalid(vec!["the event does not follow the format of Events v2".to_owned()]))
-        }
+        None => Err(EventError::Invalid(vec!["the event is not in Events API v2 format".to_owned()])),
     }
+}
+
+/// The first routing key in a body, found without parsing. If it is not the event's own key, the event can be refused
+/// because of it here, but never counts for it.
+pub(crate) fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
+    const NAME: &[u8] = b"\"routing_key\"";
+    const KEY: usize = 32;
+    let at = memchr::memmem::find(body, NAME)? + NAME.len();
+    let mut rest = body[at..].trim_ascii_start();
+    rest = rest.strip_prefix(b":")?.trim_ascii_start().strip_prefix(b"\"")?;
+    std::str::from_utf8(rest.get(..KEY)?).ok()?.parse().ok()
 }
 
 /// Reads a valid event; `None` if it is not. Every release can read what passes here.
@@ -121,7 +130,8 @@ fn read_excerpt(payload: &Payload<'_>, assumed: &mut String) -> Option<EventExce
         let more = if assumed.is_empty() { "" } else { "; " };
         let _ = write!(
             assumed,
-            "{more}'{name}' has {chars} characters; lists and messages show {kept}, the alert shows all"
+            "{more}'{name}' has {chars} characters; lists and notifications show {kept}, and the alert \
+             keeps the full text"
         );
     }
     Some(digest)

@@ -5,7 +5,7 @@
 pub(super) const NESTED_MAX: usize = 50;
 
 /// What a text starts with that was a list or an object.
-const NOTE: &str = "(nested too deep, as text) ";
+const NOTE: &str = "(too deeply nested, stored as text) ";
 
 /// Whether valid JSON is nested deeper than [`NESTED_MAX`].
 pub(super) fn is_deep(json: &str) -> bool {
@@ -70,7 +70,7 @@ mod tests {
             (
                 r#"{"a":[1,{"b":"\"]"},[]],"c":[{}]}"#,
                 Some(
-                    r#"{"a":[1,"(nested too deep, as text) {\"b\":\"\\\"]\"}","(nested too deep, as text) []"],"c":["(nested too deep, as text) {}"]}"#,
+                    r#"{"a":[1,"(too deeply nested, stored as text) {\"b\":\"\\\"]\"}","(too deeply nested, stored as text) []"],"c":["(too deeply nested, stored as text) {}"]}"#,
                 ),
             ),
         ] {

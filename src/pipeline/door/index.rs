@@ -12,4 +12,7 @@ pub struct DoorRegistration {
     pub at: Timestamp,
     /// Name of the process's machine.
     pub node: String,
+    /// Whether it carries events from an outage buffer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replay: bool,
 }

@@ -53,7 +53,7 @@ pub(super) fn repair_json(text: &str) -> (String, Vec<&'static str>) {
         let length = match c {
             '"' => out.string(rest),
             ',' if matches!(next_after(&rest[1..]), Some('}' | ']')) => {
-                out.was_wrong("a comma after the last item");
+                out.was_wrong("a trailing comma");
                 1
             }
             '/' if comment(rest) > 0 => {
@@ -95,7 +95,7 @@ impl Repair {
                 }
                 '\\' => at += self.escape(&rest[at..]),
                 c if c < ' ' => {
-                    self.was_wrong("line ends or control characters within a text");
+                    self.was_wrong("newlines or control characters in a string");
                     match c {
                         '\n' => self.text.push_str("\\n"),
                         '\r' => self.text.push_str("\\r"),
@@ -119,13 +119,13 @@ impl Repair {
             (Some(b'"' | b'\\' | b'/' | b'b' | b'f' | b'n' | b'r' | b't'), _) => 2,
             (Some(b'u'), Some(First)) if surrogate(&rest[6..]) == Some(Second) => 12,
             (Some(b'u'), Some(_)) => {
-                self.was_wrong("half of a character");
+                self.was_wrong("an unpaired surrogate");
                 self.text.push(char::REPLACEMENT_CHARACTER);
                 return 6;
             }
             (Some(b'u'), None) if unit(rest).is_some() => 6,
             _ => {
-                self.was_wrong("a single backslash");
+                self.was_wrong("an unescaped backslash");
                 self.text.push_str("\\\\");
                 return 1;
             }
@@ -153,7 +153,7 @@ impl Repair {
                 return length;
             }
         };
-        self.was_wrong("words that are not JSON");
+        self.was_wrong("non-JSON literals");
         self.text.push_str(meant);
         length
     }
@@ -193,27 +193,23 @@ mod tests {
             (
                 "{\"a\": \"b\n\tc\u{1}\"}",
                 r#"{"a": "b\n\tc\u0001"}"#,
-                "line ends or control characters within a text",
+                "newlines or control characters in a string",
             ),
-            (r#"{"a": "C:\Windows\users"}"#, r#"{"a": "C:\\Windows\\users"}"#, "a single backslash"),
+            (r#"{"a": "C:\Windows\users"}"#, r#"{"a": "C:\\Windows\\users"}"#, "an unescaped backslash"),
             (
                 r#"{"a": "x\ud83d", "b": "\udd25y", "c": "\ud83d\u0041"}"#,
                 "{\"a\": \"x\u{fffd}\", \"b\": \"\u{fffd}y\", \"c\": \"\u{fffd}\\u0041\"}",
-                "half of a character",
+                "an unpaired surrogate",
             ),
-            (
-                "{\"a\": [1, 2, ], /* why */\n}",
-                "{\"a\": [1, 2 ]  \n}",
-                "a comma after the last item, a comment",
-            ),
+            ("{\"a\": [1, 2, ], /* why */\n}", "{\"a\": [1, 2 ]  \n}", "a trailing comma, a comment"),
             ("// an event\n{\"a\": 1}", "\n{\"a\": 1}", "a comment"),
             (
                 r#"{"a": NaN, "b": -Infinity, "c": True}"#,
                 r#"{"a": "NaN", "b": "-Infinity", "c": true}"#,
-                "words that are not JSON",
+                "non-JSON literals",
             ),
             ("{\"a\": \"open", "", ""),
-            ("\"\\", "\"\\\\", "a single backslash"),
+            ("\"\\", "\"\\\\", "an unescaped backslash"),
         ] {
             let (made, said) = repair_json(text);
             let right = if right.is_empty() { text } else { right };

@@ -21,7 +21,7 @@ pub fn parse(body: &[u8], charset: Option<&str>) -> Result<Value, String> {
     let text = encoding::decode(body, charset).text;
     let text = text.trim_matches(|c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}');
     if has_too_many_values(text.as_bytes()) {
-        let short = long::cut(text, EVENT_BYTES_MAX / 2).ok_or("it has too many values")?;
+        let short = long::cut(text, EVENT_BYTES_MAX / 2).ok_or("the payload has too many values")?;
         return repaired(&short);
     }
     serde_json::from_str(text).or_else(|_| repaired(text))

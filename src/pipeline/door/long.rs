@@ -126,7 +126,7 @@ mod tests {
         let cut = short(&event, 20_000);
         let details = &cut["payload"]["custom_details"];
         let log = details["log"].as_str().unwrap();
-        assert!(log.starts_with("begin") && log.ends_with(" end") && log.contains("is left out"));
+        assert!(log.starts_with("begin") && log.ends_with(" end") && log.contains("… truncated …"));
         assert!(log.len() > 4_000, "{}", log.len());
         assert_eq!((&details["host"], &details["free"]), (&json!("db1"), &json!(0)));
         for name in ["routing_key", "event_action", "links"] {

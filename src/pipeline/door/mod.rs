@@ -18,6 +18,7 @@ mod synonyms;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use event::guess_routing_key;
 pub use event::{EventError, ParsedEvent, read};
 pub use index::DoorRegistration;
 pub use raw_events::{RawEvents, event_in_entry};

@@ -37,7 +37,7 @@ pub(super) fn normalize(body: &[u8], charset: Option<&str>, key_given: bool) -> 
     let mut mended = Normalizer { long: body.len() > EVENT_BYTES_MAX, ..Normalizer::default() };
     let decoded = encoding::decode(body, charset);
     if let Some(read_as) = decoded.read_as {
-        mended.assume(format!("its text was read as {read_as}"));
+        mended.assume(format!("the body was decoded as {read_as}"));
     }
     let event = mended.object(&decoded.text)?;
     mended.event(event, key_given);
@@ -105,7 +105,7 @@ impl Normalizer {
         let syntax = |error: serde_json::Error| EventError::Syntax(error.to_string());
         let value: &RawValue = serde_json::from_str(&text).map_err(syntax)?;
         if !wrong.is_empty() {
-            self.assume(format!("its JSON was repaired: {}", wrong.join(", ")));
+            self.assume(format!("malformed JSON was repaired: {}", wrong.join(", ")));
         }
         if self.long {
             return self.long_object(value);
@@ -135,8 +135,8 @@ impl Normalizer {
             }
             _ => value.get(),
         };
-        let cut = long::cut(event, LONG_KEPT).ok_or_else(|| no_object("a list or a text"))?;
-        self.assume(format!("it had {} bytes, and the middle of long texts was left out", value.get().len()));
+        let cut = long::cut(event, LONG_KEPT).ok_or_else(|| no_object("an array or a string"))?;
+        self.assume(format!("long strings were truncated (body was {} bytes)", value.get().len()));
         serde_json::from_str(&cut).map_err(|error| EventError::Syntax(error.to_string()))
     }
 
@@ -177,7 +177,7 @@ impl Normalizer {
         let (name, value) = self.find(names, within)?;
         let right = names[0];
         if name != right {
-            self.assume(format!("'{name}' was taken as '{right}'"));
+            self.assume(format!("'{name}' was treated as '{right}'"));
         }
         if !value.is_string() && right != "dedup_key" {
             self.assume(format!("'{name}' was {}", kind(&value)));
@@ -190,7 +190,7 @@ impl Normalizer {
         self.event.put("routing_key", None);
         let Some(text) = found else {
             if !key_given {
-                let right = "the 32 letters and digits of an integration";
+                let right = "an integration's 32-character key";
                 self.errors.push(format!("'routing_key' is missing or blank (should be {right})"));
             }
             return;
@@ -201,10 +201,11 @@ impl Normalizer {
             Ok(key) => self.event.set("routing_key", key.as_str()),
             Err(_) if key_given => {}
             Err(_) if is_hidden => self.errors.push(
-                "'routing_key' is hidden: this is shown instead of it to users without access; get the key itself".to_owned(),
+                "'routing_key' is the redacted placeholder shown to users without access; use the actual key"
+                    .to_owned(),
             ),
             Err(error @ InvalidRoutingKey::Length) => {
-                self.errors.push(format!("{error}: it has {}", text.chars().count()));
+                self.errors.push(format!("{error}: got {}", text.chars().count()));
             }
             Err(error) => self.errors.push(error.to_string()),
         }
@@ -220,12 +221,12 @@ impl Normalizer {
                     return None;
                 };
                 if said != action {
-                    self.assume(format!("'{name}' {} was taken as {action}", shown(&said)));
+                    self.assume(format!("'{name}' {} was treated as {action}", shown(&said)));
                 }
                 action
             }
             None if says_something || self.find(synonyms::SUMMARY, true).is_some() => {
-                self.assume("'event_action' was missing and was taken as trigger".to_owned());
+                self.assume("'event_action' was missing and was treated as trigger".to_owned());
                 "trigger"
             }
             None => {
@@ -241,7 +242,8 @@ impl Normalizer {
         let key = self.text(synonyms::DEDUP_KEY, false);
         if key.is_none() && matches!(action, Some("acknowledge" | "resolve")) {
             self.errors.push(
-                "'dedup_key' is missing or blank (it says which alert to acknowledge or resolve)".to_owned(),
+                "'dedup_key' is missing or blank (it identifies the alert to acknowledge or resolve)"
+                    .to_owned(),
             );
         }
         let chars = key.as_ref().map_or(0, |key| key.chars().count());
@@ -269,7 +271,7 @@ impl Normalizer {
         });
         let summary = said.or_else(|| self.text(synonyms::SUMMARY, true)).or_else(|| {
             let source = source.as_deref().unwrap_or_default();
-            needed.then(|| self.missing("summary", format!("An event of {source} without a summary")))
+            needed.then(|| self.missing("summary", format!("Event from {source} with no summary")))
         });
         let severity = self.severity(needed);
         self.payload.put("source", source.as_deref());
@@ -291,9 +293,9 @@ impl Normalizer {
         let severity = synonyms::severity(&said);
         match severity {
             Some(severity) if severity == said => {}
-            Some(severity) => self.assume(format!("'{name}' {} was taken as {severity}", shown(&said))),
+            Some(severity) => self.assume(format!("'{name}' {} was treated as {severity}", shown(&said))),
             None => self.assume(format!(
-                "'{name}' {} is none of critical, error, warning and info, and was taken as {}",
+                "'{name}' {} is not critical, error, warning or info and was treated as {}",
                 shown(&said),
                 synonyms::SEVERITY_UNKNOWN
             )),
@@ -312,7 +314,7 @@ impl Normalizer {
         if at.is_none() {
             let right = "ISO 8601 such as 2026-01-05T07:00:00Z";
             self.assume(format!(
-                "'payload.timestamp' {} is no time ({right}) and was left out",
+                "'payload.timestamp' {} is not a valid timestamp (expected {right}) and was ignored",
                 shown(&text)
             ));
         }
@@ -346,7 +348,7 @@ impl Normalizer {
         });
         let items: Vec<Value> = items.collect();
         if lost > 0 {
-            self.assume(format!("{lost} of '{name}' were no addresses and were left out"));
+            self.assume(format!("{lost} of the items in '{name}' had no URL and were ignored"));
         }
         if !items.is_empty() {
             self.event.set(name, &items);
@@ -372,7 +374,10 @@ impl Normalizer {
             }
         }
         if deep {
-            self.assume(format!("what was nested deeper than {} was kept as text", flat::NESTED_MAX));
+            self.assume(format!(
+                "values nested more than {} levels deep were stored as text",
+                flat::NESTED_MAX
+            ));
         }
         // A number that is too large for any parser is kept as text.
         for raw in self.payload.all.values_mut().chain(self.event.all.values_mut()) {
@@ -388,7 +393,7 @@ impl Normalizer {
         }
         let mut bytes = self.bytes();
         if bytes.len() > EVENT_BYTES_MAX {
-            self.assume("it was too large, and the middle of its details was left out".to_owned());
+            self.assume("the event was too large, so its details were truncated in the middle".to_owned());
             self.shrink();
             bytes = self.bytes();
         }
@@ -426,7 +431,9 @@ impl Normalizer {
 }
 
 fn no_object(what: &str) -> EventError {
-    EventError::Invalid(vec![format!("the event must be a JSON object, not {what}; send each event alone")])
+    EventError::Invalid(vec![format!(
+        "the event must be a JSON object, not {what}; send one event per request"
+    )])
 }
 
 fn raw_of(value: &(impl Serialize + ?Sized)) -> Box<RawValue> {
@@ -454,8 +461,8 @@ fn kind(value: &Value) -> &'static str {
         Value::Null => "null",
         Value::String(_) => "a string",
         Value::Number(_) => "a number",
-        Value::Bool(_) => "true or false",
-        Value::Array(_) => "a list",
+        Value::Bool(_) => "a boolean",
+        Value::Array(_) => "an array",
         Value::Object(_) => "an object",
     }
 }

@@ -81,7 +81,7 @@ pub fn records(batch: &[u8]) -> impl Iterator<Item = Result<Record<'_>, String>>
             }
             None => {
                 rest = &[];
-                Some(Err(format!("the batch is damaged at byte {at}")))
+                Some(Err(format!("the batch is corrupt at byte {at}")))
             }
         }
     })
@@ -138,6 +138,6 @@ mod tests {
         batch.truncate(batch.len() - 2);
         let back: Vec<_> = records(&batch).collect();
         assert_eq!(back.len(), 2);
-        assert_eq!(back[1], Err(format!("the batch is damaged at byte {whole}")));
+        assert_eq!(back[1], Err(format!("the batch is corrupt at byte {whole}")));
     }
 }

@@ -66,7 +66,7 @@ mod tests {
         let short: Value = serde_json::from_str(&room.fit(event(400_000)).body).unwrap_or_default();
         assert_eq!(short["payload"]["summary"], "full");
         let deep: Arc<str> = ("[".repeat(100) + &"]".repeat(100)).into();
-        assert!(room.fit(StoredEvent { body: deep, ..event(1) }).body.contains("nested too deep"));
+        assert!(room.fit(StoredEvent { body: deep, ..event(1) }).body.contains("too deeply nested"));
         let text: Arc<str> = "no JSON ".repeat(100_000).into();
         assert!(room.fit(StoredEvent { body: text, ..event(1) }).body.len() < 5_000);
     }

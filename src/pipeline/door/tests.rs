@@ -64,40 +64,40 @@ fn what_is_as_it_should_be_stays_as_it_came() {
 fn what_is_meant_is_taken_and_told() {
     let disk = "Trigger - error db1 disk full";
     for (field, value, said, assumed) in [
-        ("event_action", json!(" Trigger."), disk, "'event_action' \" Trigger.\" was taken as trigger"),
+        ("event_action", json!(" Trigger."), disk, "'event_action' \" Trigger.\" was treated as trigger"),
         (
             "event_action",
             json!("ＰＲＯＢＬＥＭ"),
             disk,
-            "'event_action' \"ＰＲＯＢＬＥＭ\" was taken as trigger",
+            "'event_action' \"ＰＲＯＢＬＥＭ\" was treated as trigger",
         ),
-        ("event_action", json!(null), disk, "'event_action' was missing and was taken as trigger"),
-        ("payload.severity", json!("Error"), disk, "'severity' \"Error\" was taken as error"),
+        ("event_action", json!(null), disk, "'event_action' was missing and was treated as trigger"),
+        ("payload.severity", json!("Error"), disk, "'severity' \"Error\" was treated as error"),
         (
             "payload.severity",
             json!("FATAL"),
             "Trigger - critical db1 disk full",
-            "'severity' \"FATAL\" was taken as critical",
+            "'severity' \"FATAL\" was treated as critical",
         ),
         (
             "payload.severity",
             json!("purple"),
             disk,
-            "'severity' \"purple\" is none of critical, error, warning and info, and was taken as error",
+            "'severity' \"purple\" is not critical, error, warning or info and was treated as error",
         ),
         ("payload.severity", json!(null), disk, "'payload.severity' was missing"),
-        ("payload.summary", json!(true), "Trigger - error db1 true", "'summary' was true or false"),
+        ("payload.summary", json!(true), "Trigger - error db1 true", "'summary' was a boolean"),
         (
             "payload.summary",
             json!(" "),
-            "Trigger - error db1 An event of db1 without a summary",
+            "Trigger - error db1 Event from db1 with no summary",
             "'payload.summary' was missing",
         ),
         (
             "payload.source",
             json!(["db1", "db2"]),
             "Trigger - error db1, db2 disk full",
-            "'source' was a list",
+            "'source' was an array",
         ),
         ("payload.source", json!(null), "Trigger - error unknown disk full", "'payload.source' was missing"),
         ("payload.component", json!(7), disk, "'component' was a number"),
@@ -105,7 +105,8 @@ fn what_is_meant_is_taken_and_told() {
             "payload.timestamp",
             json!("noon"),
             disk,
-            "'payload.timestamp' \"noon\" is no time (ISO 8601 such as 2026-01-05T07:00:00Z) and was left out",
+            "'payload.timestamp' \"noon\" is not a valid timestamp (expected ISO 8601 such as \
+             2026-01-05T07:00:00Z) and was ignored",
         ),
         (
             "payload",
@@ -117,7 +118,7 @@ fn what_is_meant_is_taken_and_told() {
             "links",
             json!([{"href": "https://x"}, 7]),
             disk,
-            "1 of 'links' were no addresses and were left out",
+            "1 of the items in 'links' had no URL and were ignored",
         ),
         ("client", json!(3), disk, "'client' was a number"),
     ] {
@@ -176,14 +177,20 @@ fn json_as_scripts_make_it_is_read() {
     check(Value::String(body.clone()).to_string(), "");
     check(
         body.replace("disk full", "disk full\n/var 100%"),
-        "its JSON was repaired: line ends or control characters within a text",
+        "malformed JSON was repaired: newlines or control characters in a string",
     );
-    check(body.replace("disk full", r"disk full: C:\Windows"), "its JSON was repaired: a single backslash");
-    check(body.replace("disk full", r"disk full \ud83d"), "its JSON was repaired: half of a character");
+    check(
+        body.replace("disk full", r"disk full: C:\Windows"),
+        "malformed JSON was repaired: an unescaped backslash",
+    );
+    check(
+        body.replace("disk full", r"disk full \ud83d"),
+        "malformed JSON was repaired: an unpaired surrogate",
+    );
     // Also where nobody looks for it at first.
     let details = r#""custom_details":{"a":"\udd25"},"summary""#;
-    check(body.replace("\"summary\"", details), "its JSON was repaired: half of a character");
-    check(body.replace('}', ",}"), "its JSON was repaired: a comma after the last item");
+    check(body.replace("\"summary\"", details), "malformed JSON was repaired: an unpaired surrogate");
+    check(body.replace('}', ",}"), "malformed JSON was repaired: a trailing comma");
 }
 
 #[test]
@@ -192,28 +199,28 @@ fn refused_is_what_cannot_be_understood() {
         ("", "JSON parse error: EOF while parsing a value at line 1 column 0"),
         ("{", "JSON parse error: EOF while parsing an object at line 1 column 1"),
         ("disk full", "JSON parse error: expected value at line 1 column 1"),
-        ("[]", "the event must be a JSON object, not a list; send each event alone"),
-        ("null", "the event must be a JSON object, not null; send each event alone"),
+        ("[]", "the event must be a JSON object, not an array; send one event per request"),
+        ("null", "the event must be a JSON object, not null; send one event per request"),
         (
             r#"{"routing_key":"KEY"}"#,
             "'event_action' is missing or blank (must be one of: trigger acknowledge resolve)",
         ),
         (
             r#"{"routing_key":"KEY","event_action":"resolve"}"#,
-            "'dedup_key' is missing or blank (it says which alert to acknowledge or resolve)",
+            "'dedup_key' is missing or blank (it identifies the alert to acknowledge or resolve)",
         ),
         (
             r#"{"event_action":"explode","payload":{}}"#,
-            "'routing_key' is missing or blank (should be the 32 letters and digits of an integration); 'event_action' is \
+            "'routing_key' is missing or blank (should be an integration's 32-character key); 'event_action' is \
              invalid (must be one of: trigger acknowledge resolve): \"explode\"",
         ),
         (
             r#"{"routing_key":"short","event_action":"trigger"}"#,
-            "Length of 'routing_key' is incorrect (should be 32 characters): it has 5",
+            "Length of 'routing_key' is incorrect (should be 32 characters): got 5",
         ),
         (
             r#"{"routing_key":"(hidden PABC123)","event_action":"trigger"}"#,
-            "'routing_key' is hidden: this is shown instead of it to users without access; get the key itself",
+            "'routing_key' is the redacted placeholder shown to users without access; use the actual key",
         ),
     ] {
         let body = body.replace("KEY", KEY);
@@ -230,7 +237,7 @@ fn what_grows_too_large_loses_its_middle() {
     body.splice(at..=at, log.take(EVENT_BYTES_MAX - body.len()));
     let (said, assumed, anew) = understood(&body).unwrap();
     assert_eq!(said, "Trigger - error db1 disk full");
-    assert!(assumed.contains("the middle of its details was left out"), "{assumed}");
+    assert!(assumed.contains("its details were truncated in the middle"), "{assumed}");
     let anew = anew.unwrap();
     assert!(anew.to_string().len() < EVENT_BYTES_MAX);
     assert!(anew["payload"]["custom_details"].as_str().unwrap().starts_with("{\"log\":\"Die Kühlung"));

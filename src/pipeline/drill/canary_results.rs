@@ -156,9 +156,9 @@ pub(crate) fn check_results(phases: &[&CanarySummary]) -> Result<(), String> {
         [(sum(|it| it.lost), "lost"), (sum(|it| it.late), "late"), (sum(|it| it.repeated), "repeated")];
     let bad: Vec<_> = counts.iter().filter(|(n, _)| *n > 0).map(|(n, what)| format!("{n} {what}")).collect();
     if sum(|it| it.accepted) == 0 {
-        return Err("no canary was accepted".to_owned());
+        return Err("no canary events were accepted".to_owned());
     }
-    if bad.is_empty() { Ok(()) } else { Err(format!("of the canaries, {}", bad.join(", "))) }
+    if bad.is_empty() { Ok(()) } else { Err(format!("canaries: {}", bad.join(", "))) }
 }
 
 #[cfg(test)]
@@ -213,7 +213,7 @@ mod tests {
         let accept = over.accept_seconds.unwrap();
         assert_eq!((accept.median, accept.max), (7.0, 9.0));
         assert_eq!(results.figures(Phase::Before, secs(400), true), CanarySummary::default());
-        assert_eq!(check_results(&[&over]), Err("of the canaries, 1 lost, 1 late, 1 repeated".to_owned()));
+        assert_eq!(check_results(&[&over]), Err("canaries: 1 lost, 1 late, 1 repeated".to_owned()));
     }
 
     #[test]
@@ -249,6 +249,6 @@ mod tests {
         let n = results.sent(Phase::During, secs(0));
         results.answered(n, false, secs(0));
         let figures = results.figures(Phase::During, secs(9), true);
-        assert!(check_results(&[&figures]).unwrap_err().contains("no canary was accepted"));
+        assert!(check_results(&[&figures]).unwrap_err().contains("no canary events were accepted"));
     }
 }

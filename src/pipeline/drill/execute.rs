@@ -36,7 +36,6 @@ enum End {
     Stopped,
     /// Because it endangered the delivery of pages.
     Aborted(String),
-    /// Before the failure was injected.
     Failed(String),
 }
 
@@ -104,9 +103,9 @@ impl<'a> RunningDrill<'a> {
         };
         let number = within(&*clock, STEP_MAX, announce)
             .await
-            .unwrap_or_else(|| Err("this process did not open its incident in time".to_owned()))?;
+            .unwrap_or_else(|| Err("timed out opening the drill's incident".to_owned()))?;
         self.drill.incident_number = Some(number.get());
-        self.note("announced: canaries are sent before, during and after").await;
+        self.note("drill announced: canaries will be sent before, during and after the fault").await;
         Ok(())
     }
 
@@ -122,33 +121,36 @@ impl<'a> RunningDrill<'a> {
         if self.canaries.waiting() > 0
             || check_results(&[&self.canaries.figures(Phase::Before, self.now(), false)]).is_err()
         {
-            return End::Failed("canaries were not delivered before the failure was injected".to_owned());
+            return End::Failed("canaries were not delivered before the fault was injected".to_owned());
         }
         let first = self.canaries.figures(Phase::Before, self.now(), false);
         if first.refused * 2 > first.sent {
-            return End::Failed("canaries were refused before the failure was injected".to_owned());
+            return End::Failed("canaries were rejected before the fault was injected".to_owned());
         }
         let ended = self.during().await;
         self.enter(Phase::After).await;
         let after = self.send_canaries(Phase::After, beside, None).await;
         let settled = self.settle(FINAL_TIMEOUT).await;
-        ended.or(after).or(settled).unwrap_or(End::Planned)
+        self.drill.outage_pages = self.host().health().outage_pages.saturating_sub(self.before.outage_pages);
+        let lacks_page = self.drill.outage_pages == 0 && rules::expects_outage_page(&self.plan, &self.before);
+        let no_page = lacks_page.then(|| End::Failed("no outage page was sent".to_owned()));
+        ended.or(after).or(settled).or(no_page).unwrap_or(End::Planned)
     }
 
     async fn during(&mut self) -> Option<End> {
         self.drill.on_at = Some(self.task.deps.clock.now().to_iso_millis());
         self.enter(Phase::During).await;
-        self.note(&format!("begins now: {}", self.drill.does)).await;
+        self.note(&format!("fault injected: {}", self.drill.does)).await;
         let guard = self.host().inject(&self.plan.effect);
         let ended = self.send_canaries(Phase::During, self.plan.duration, Some(guard)).await;
         // The clock is right again from here on.
         self.drill.off_at = Some(self.task.deps.clock.now().to_iso_millis());
         let why = match &ended {
             Some(End::Aborted(reason)) => format!("aborted: {reason}"),
-            Some(End::Stopped) => "stopped by hand".to_owned(),
+            Some(End::Stopped) => "stopped manually".to_owned(),
             _ => "ended as planned".to_owned(),
         };
-        self.note(&format!("{why}; the failure was removed")).await;
+        self.note(&format!("{why}; the fault was removed")).await;
         ended
     }
 
@@ -156,7 +158,7 @@ impl<'a> RunningDrill<'a> {
         self.drill.phase = phase.to_string();
         self.next_at = self.now();
         if let Err(error) = self.task.record(&self.drill).await {
-            tracing::warn!(%error, "cannot update the record of a drill");
+            tracing::warn!(%error, "cannot update the drill record");
         }
     }
 
@@ -238,7 +240,7 @@ impl<'a> RunningDrill<'a> {
     fn send(&mut self, phase: Phase) {
         let n = self.canaries.sent(phase, self.now());
         let (host, key) = (self.host(), format!("{}/{n}", alert_key(&self.drill.id)));
-        let summary = format!("canary {n} of the drill {}", self.drill.kind);
+        let summary = format!("canary {n} for the {} drill", self.drill.kind);
         self.pending_sends
             .push(Box::pin(async move { SendResult::Answered(n, host.send(&key, Some(&summary)).await) }));
     }
@@ -265,7 +267,7 @@ impl<'a> RunningDrill<'a> {
             let Some(number) = number else { return };
             let noted = within(&*clock, STEP_MAX, host.note(IncidentNumber::new(number), &text)).await;
             if let Some(Err(reason)) = noted {
-                tracing::warn!(reason, "a note about a drill was not written");
+                tracing::warn!(reason, "cannot add a note to the drill's incident");
             }
         })
     }
@@ -308,7 +310,7 @@ impl<'a> RunningDrill<'a> {
         self.drill.phase = "ended".to_owned();
         self.drill.ended_at = Some(clock.now().to_iso_millis());
         if let Err(error) = self.task.record(&self.drill).await {
-            tracing::error!(%error, "the report of the drill cannot be written");
+            tracing::error!(%error, "cannot write the drill report");
         }
         tracing::warn!(drill = self.drill.id, verdict = name, "drill ended");
     }

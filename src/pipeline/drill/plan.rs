@@ -13,6 +13,9 @@ pub const MIN: Duration = Duration::from_secs(1);
 /// Maximum duration of a drill.
 pub const MAX: Duration = Duration::from_secs(30 * 60);
 
+/// Real alerts that reach the node cannot be acknowledged meanwhile.
+const DATABASE_OUTAGE_MAX: Duration = Duration::from_secs(60);
+
 /// Default delay of the store.
 const LATENCY_DEFAULT: Duration = Duration::from_millis(500);
 /// Maximum delay: with more, an append of the stages would take longer than its senders wait.
@@ -43,6 +46,8 @@ pub enum InjectedFault {
     DuplicateInput,
     /// Milliseconds that this process's clock is ahead.
     Clock(i64),
+    /// This process cannot reach the store at all.
+    Database,
 }
 
 impl FaultKind {
@@ -52,12 +57,13 @@ impl FaultKind {
 
     pub fn description(self) -> &'static str {
         match self {
-            Self::Datacenter => "this node treats the store nodes of a datacenter as unreachable",
-            Self::SlowStore => "every append and read of this node's stores takes longer",
-            Self::Node => "the stages of this node stall: other nodes take over",
-            Self::Provider => "a channel's provider is treated as down by this node",
+            Self::Datacenter => "this node treats a datacenter's store nodes as unreachable",
+            Self::SlowStore => "this node adds latency to every store read and write",
+            Self::Node => "this node stops processing so that other nodes take over",
+            Self::Provider => "this node treats a notification provider as down",
             Self::DuplicateInput => "every event that this node accepts is stored twice",
-            Self::Clock => "this node's clock is wrong",
+            Self::Clock => "this node's clock is skewed",
+            Self::Database => "this node treats the database as down",
         }
     }
 }
@@ -70,12 +76,12 @@ impl InjectedFault {
     /// The full description.
     pub fn description(&self) -> String {
         match self {
-            Self::Datacenter(name) => format!("the store nodes of {name} are treated as unreachable"),
+            Self::Datacenter(name) => format!("the store nodes in {name} are treated as unreachable"),
             Self::SlowStore(by) => {
-                format!("every append and read of the stores takes {} ms longer", by.as_millis())
+                format!("every store read and write takes {} ms longer", by.as_millis())
             }
             Self::Provider(channel) => {
-                format!("the provider of the channel {} is treated as down", channel.name())
+                format!("the {} provider is treated as down", channel.name())
             }
             Self::Clock(millis) => {
                 let side = if *millis < 0 { "behind" } else { "ahead" };
@@ -83,7 +89,7 @@ impl InjectedFault {
                 let seconds = millis.unsigned_abs() as f64 / 1000.0;
                 format!("the clock is {seconds} s {side}")
             }
-            Self::Node | Self::DuplicateInput => self.kind().description().to_owned(),
+            Self::Node | Self::DuplicateInput | Self::Database => self.kind().description().to_owned(),
         }
     }
 
@@ -105,7 +111,7 @@ impl Plan {
     pub fn from_request(asked: &NewDrill, facts: &SystemHealth) -> Result<Self, String> {
         let kind: FaultKind = asked.kind.parse().map_err(|_| {
             let names: Vec<_> = FaultKind::VARIANTS.iter().map(|kind| kind.name()).collect();
-            format!("kind: no drill is called `{}`; there are {}", asked.kind, names.join(", "))
+            format!("kind: unknown drill `{}`; expected one of {}", asked.kind, names.join(", "))
         })?;
         let lasts = Duration::from_secs(asked.seconds);
         if lasts < MIN || lasts > MAX {
@@ -132,12 +138,20 @@ impl Plan {
                 InjectedFault::SlowStore(by.ok_or_else(|| format!("by_ms: expected 1 to {max}"))?)
             }
             FaultKind::Node => InjectedFault::Node,
+            FaultKind::Database if lasts > DATABASE_OUTAGE_MAX => {
+                let max = DATABASE_OUTAGE_MAX.as_secs();
+                return Err(format!(
+                    "seconds: expected at most {max} for the database drill, not {}",
+                    asked.seconds
+                ));
+            }
+            FaultKind::Database => InjectedFault::Database,
             FaultKind::Provider => InjectedFault::Provider(channel(asked.channel.as_deref(), facts)?),
             FaultKind::DuplicateInput => InjectedFault::DuplicateInput,
             FaultKind::Clock => {
                 let by = asked.by_ms.unwrap_or(OFF);
                 if by == 0 || by.abs() > OFF_MAX {
-                    return Err(format!("by_ms: expected -{OFF_MAX} to {OFF_MAX}, and not 0"));
+                    return Err(format!("by_ms: expected -{OFF_MAX} to {OFF_MAX}, excluding 0"));
                 }
                 InjectedFault::Clock(by)
             }
@@ -152,7 +166,7 @@ impl Plan {
 }
 
 fn check_option(fits: bool, option: &str, kind: FaultKind) -> Result<(), String> {
-    if fits { Ok(()) } else { Err(format!("{option}: does not apply to the drill {}", kind.name())) }
+    if fits { Ok(()) } else { Err(format!("{option}: does not apply to the {} drill", kind.name())) }
 }
 
 fn datacenter(asked: Option<&str>, facts: &SystemHealth) -> Result<String, String> {
@@ -165,7 +179,7 @@ fn datacenter(asked: Option<&str>, facts: &SystemHealth) -> Result<String, Strin
     if facts.datacenters.contains_key(&name) {
         Ok(name)
     } else {
-        Err(format!("datacenter: the store has no datacenter `{name}`; there are {names}"))
+        Err(format!("datacenter: the store has no datacenter `{name}`; expected one of {names}"))
     }
 }
 
@@ -173,7 +187,7 @@ fn channel(asked: Option<&str>, facts: &SystemHealth) -> Result<Channel, String>
     let known: Vec<Channel> = Channel::all_with_provider().collect();
     let Some(asked) = asked else {
         let first = known.into_iter().find(|channel| facts.channels.contains(channel));
-        return first.ok_or_else(|| "channel: this node has no provider".to_owned());
+        return first.ok_or_else(|| "channel: this node has no notification providers".to_owned());
     };
     let found = known.iter().find(|channel| channel.name() == asked).ok_or_else(|| {
         let names: Vec<_> = known.iter().map(|channel| channel.name()).collect();
@@ -182,7 +196,7 @@ fn channel(asked: Option<&str>, facts: &SystemHealth) -> Result<Channel, String>
     if facts.channels.contains(found) {
         Ok(*found)
     } else {
-        Err(format!("channel: this node has no provider for the channel {asked}"))
+        Err(format!("channel: this node has no {asked} provider"))
     }
 }
 
@@ -221,13 +235,13 @@ mod tests {
             let refused = Plan::from_request(&asked, &facts()).map(|plan| plan.effect);
             assert!(refused.as_ref().is_err_and(|said| said.contains(expected)), "{refused:?}: {expected}");
         };
-        check(|asked| asked.kind = "fire".to_owned(), "there are datacenter, slow-store");
+        check(|asked| asked.kind = "fire".to_owned(), "expected one of datacenter, slow-store");
         check(|asked| asked.seconds = 0, "expected 1 to 1800");
         check(|asked| asked.seconds = 1801, "expected 1 to 1800");
-        check(|asked| asked.by_ms = Some(0), "not 0");
+        check(|asked| asked.by_ms = Some(0), "excluding 0");
         check(|asked| asked.by_ms = Some(-60_001), "-60000 to 60000");
-        check(|asked| asked.datacenter = Some("dc1".to_owned()), "does not apply to the drill clock");
-        check(|asked| asked.channel = Some("email".to_owned()), "does not apply to the drill clock");
+        check(|asked| asked.datacenter = Some("dc1".to_owned()), "does not apply to the clock drill");
+        check(|asked| asked.channel = Some("email".to_owned()), "does not apply to the clock drill");
         check(|asked| (asked.kind, asked.by_ms) = ("slow-store".to_owned(), Some(-5)), "expected 1 to 2000");
         check(
             |asked| (asked.kind, asked.by_ms) = ("slow-store".to_owned(), Some(2001)),
@@ -235,11 +249,11 @@ mod tests {
         );
         check(
             |asked| (asked.kind, asked.channel) = ("provider".to_owned(), Some("email".to_owned())),
-            "no provider for the channel email",
+            "has no email provider",
         );
         check(
             |asked| (asked.kind, asked.datacenter) = ("datacenter".to_owned(), Some("dc9".to_owned())),
-            "there are dc1, dc2",
+            "expected one of dc1, dc2",
         );
         check(|asked| (asked.kind, asked.by_ms) = ("node".to_owned(), Some(1)), "by_ms: does not apply");
     }

@@ -18,6 +18,9 @@ pub(crate) const ALONE_MAX: Duration = Duration::from_secs(30);
 /// After this many refused canaries in a row the door counts as closed.
 pub(crate) const REFUSED_MAX: u64 = 10;
 
+/// Time to detect an outage and to send a page.
+const OUTAGE_PAGE_MARGIN: Duration = Duration::from_secs(10);
+
 /// Health of a process and its stores.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SystemHealth {
@@ -39,6 +42,10 @@ pub struct SystemHealth {
     pub channels: BTreeSet<Channel>,
     /// A drill that another process has announced.
     pub other_drill: Option<String>,
+    /// How long a buffered trigger waits for its outage page; `None` without a usable outage buffer.
+    pub outage_page_after: Option<Duration>,
+    /// Since the process started.
+    pub outage_pages: u64,
 }
 
 /// Why the drill may not start; `None`: it may.
@@ -47,39 +54,51 @@ pub(crate) fn refusal_reason(plan: &Plan, facts: &SystemHealth) -> Option<String
         return Some(format!("this process is unhealthy: {reason}"));
     }
     if let Some(drill) = &facts.other_drill {
-        return Some(format!("another process runs a drill: {drill}"));
+        return Some(format!("another process is running a drill: {drill}"));
     }
     if facts.backlog_age > UNDONE_MAX / 2 {
-        return Some(format!("work is overdue already: the oldest is {} s old", facts.backlog_age.as_secs()));
+        return Some(format!("processing is already {} s behind", facts.backlog_age.as_secs()));
     }
     if facts.cluster
         && let Some(reason) = margin_problem(&plan.effect, facts)
     {
         return Some(reason);
     }
-    if plan.effect == InjectedFault::Node && facts.healthy_peers == 0 && plan.duration > ALONE_MAX {
+    if plan.effect == InjectedFault::Database && facts.outage_page_after.is_none() {
+        return Some("this node has no outage buffer: set `enabled = true` in [buffer]".to_owned());
+    }
+    let stops_processing = matches!(plan.effect, InjectedFault::Node | InjectedFault::Database);
+    if stops_processing && facts.healthy_peers == 0 && plan.duration > ALONE_MAX {
         let (max, asked) = (ALONE_MAX.as_secs(), plan.duration.as_secs());
         return Some(format!(
-            "no other process could take over: while this one is alone its stages may stall for {max} s, and \
-             not for {asked} s"
+            "no other process is available to take over: a single process can be stalled for at most {max} s, \
+             not {asked} s"
         ));
     }
     None
 }
 
+/// Whether the drill lasts long enough that it must cause an outage page.
+pub(crate) fn expects_outage_page(plan: &Plan, before: &SystemHealth) -> bool {
+    plan.effect == InjectedFault::Database
+        && before.outage_page_after.is_some_and(|delay| plan.duration >= delay + OUTAGE_PAGE_MARGIN)
+}
+
 fn margin_problem(effect: &InjectedFault, facts: &SystemHealth) -> Option<String> {
     let Some(margin) = facts.margin else {
-        return Some("the number of store nodes that may fail is not known: run `pd store check`".to_owned());
+        return Some(
+            "cannot determine how many node failures the store can tolerate: run `pd store check`".to_owned(),
+        );
     };
     if let InjectedFault::Datacenter(name) = effect {
         let left = facts.datacenters.get(name).copied().flatten();
         return match left {
             Some(left) if left >= 0 => None,
-            Some(_) => Some(format!("without the nodes of {name} the store would have no majority")),
-            None => Some(format!("what the store could do without {name} is not known")),
+            Some(_) => Some(format!("the store would lose quorum without the nodes in {name}")),
+            None => Some(format!("cannot determine whether the store would keep quorum without {name}")),
         };
     }
-    (margin < 1).then(|| "the store has no margin: it stops if one more of its nodes fails".to_owned())
+    (margin < 1).then(|| "the store would lose quorum if one more node failed".to_owned())
 }
 
 /// Progress of a drill's canaries.
@@ -99,16 +118,16 @@ pub(crate) fn abort_reason(
     progress: &CanaryProgress,
 ) -> Option<String> {
     if now.backlog_age > UNDONE_MAX {
-        return Some(format!("the oldest undone work is {} s old", now.backlog_age.as_secs()));
+        return Some(format!("processing is {} s behind", now.backlog_age.as_secs()));
     }
     if progress.waiting > WAITING_MAX {
         return Some(format!(
-            "a canary was accepted {} s ago and has reached nobody",
+            "a canary was accepted {} s ago and has still not been delivered",
             progress.waiting.as_secs()
         ));
     }
     if progress.refused_in_a_row >= REFUSED_MAX {
-        return Some(format!("{REFUSED_MAX} canaries were refused one after the other"));
+        return Some(format!("{REFUSED_MAX} canaries in a row were rejected"));
     }
     let expected = if let InjectedFault::Datacenter(name) = effect {
         before.datacenters.get(name).copied().flatten()
@@ -117,9 +136,9 @@ pub(crate) fn abort_reason(
     };
     match (expected, now.margin) {
         (Some(expected), Some(margin)) if margin < expected => {
-            Some(format!("the store's margin fell to {margin}, and was to be {expected}"))
+            Some(format!("the store's quorum margin fell to {margin} (expected {expected})"))
         }
-        (Some(_), None) => Some("the store's margin is not known any more".to_owned()),
+        (Some(_), None) => Some("cannot determine how many more database nodes can fail".to_owned()),
         _ => None,
     }
 }
@@ -157,13 +176,23 @@ mod tests {
         let same = |_: &mut SystemHealth| {};
         check(dc("dc1"), 300, same, None);
         check(dc("dc3"), 300, same, None);
-        check(dc("dc1"), 300, |f| _ = f.datacenters.insert("dc1".to_owned(), Some(-1)), Some("no majority"));
-        check(dc("dc1"), 300, |f| f.datacenters.clear(), Some("not known"));
-        check(dc("dc1"), 300, |f| f.margin = None, Some("not known"));
+        check(
+            dc("dc1"),
+            300,
+            |f| _ = f.datacenters.insert("dc1".to_owned(), Some(-1)),
+            Some("would lose quorum without the nodes in dc1"),
+        );
+        check(dc("dc1"), 300, |f| f.datacenters.clear(), Some("cannot determine whether"));
+        check(dc("dc1"), 300, |f| f.margin = None, Some("cannot determine how many"));
         check(InjectedFault::SlowStore(LATE), 300, same, None);
         check(InjectedFault::SlowStore(LATE), 300, |f| f.margin = Some(1), None);
-        check(InjectedFault::SlowStore(LATE), 300, |f| f.margin = Some(0), Some("no margin"));
-        check(InjectedFault::Clock(1), 300, |f| f.margin = None, Some("not known"));
+        check(
+            InjectedFault::SlowStore(LATE),
+            300,
+            |f| f.margin = Some(0),
+            Some("would lose quorum if one more node failed"),
+        );
+        check(InjectedFault::Clock(1), 300, |f| f.margin = None, Some("cannot determine how many"));
         check(InjectedFault::Clock(1), 300, |f| (f.cluster, f.margin) = (false, None), None);
         check(InjectedFault::Node, 300, same, None);
         check(InjectedFault::Node, 300, |f| f.healthy_peers = 0, Some("no other process"));
@@ -186,7 +215,7 @@ mod tests {
             InjectedFault::DuplicateInput,
             5,
             |f| f.backlog_age = Duration::from_secs(31),
-            Some("overdue already"),
+            Some("already 31 s behind"),
         );
     }
 
@@ -211,19 +240,23 @@ mod tests {
         let gone = InjectedFault::Datacenter("dc1".to_owned());
         check(&gone, |_, _| {}, None);
         check(&gone, |now, _| now.margin = Some(-1), Some("fell to -1"));
-        check(&gone, |now, _| now.margin = None, Some("not known"));
+        check(&gone, |now, _| now.margin = None, Some("cannot determine how many more"));
         check(&InjectedFault::Node, |_, _| {}, None);
         check(&InjectedFault::Node, |now, _| now.margin = Some(1), Some("fell to 1"));
         check(&InjectedFault::Node, |now, _| now.backlog_age = UNDONE_MAX, None);
         check(
             &InjectedFault::Node,
             |now, _| now.backlog_age = UNDONE_MAX + LATE,
-            Some("undone work is 360 s old"),
+            Some("processing is 360 s behind"),
         );
         check(&InjectedFault::Node, |_, seen| seen.waiting = WAITING_MAX, None);
         check(&InjectedFault::Node, |_, seen| seen.waiting = Duration::from_secs(121), Some("121 s ago"));
         check(&InjectedFault::Node, |_, seen| seen.refused_in_a_row = 9, None);
-        check(&InjectedFault::Node, |_, seen| seen.refused_in_a_row = 10, Some("10 canaries were refused"));
+        check(
+            &InjectedFault::Node,
+            |_, seen| seen.refused_in_a_row = 10,
+            Some("10 canaries in a row were rejected"),
+        );
     }
 
     #[test]

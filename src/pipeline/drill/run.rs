@@ -36,7 +36,7 @@ pub enum DrillError {
     Invalid(String),
     #[error("{0}")]
     NotNow(String),
-    #[error("no drill with the id {0}")]
+    #[error("drill {0} not found")]
     Unknown(String),
 }
 
@@ -80,7 +80,7 @@ impl Drills {
 }
 
 fn ending() -> DrillError {
-    DrillError::NotNow("the process is ending".to_owned())
+    DrillError::NotNow("the server is shutting down".to_owned())
 }
 
 pub struct Deps {
@@ -105,7 +105,7 @@ pub struct Task {
 pub fn drills(deps: Deps) -> (Drills, Task) {
     let (requests, requested) = mpsc::channel(ORDERS);
     let kept = deps.records.read().unwrap_or_else(|error| {
-        tracing::error!(%error, "cannot read the records of past drills; the next drill replaces them");
+        tracing::error!(%error, "cannot read the records of past drills; the next drill will overwrite them");
         Vec::new()
     });
     let (publish, known) = watch::channel(Arc::new(kept));
@@ -149,13 +149,13 @@ impl Task {
     pub(super) fn answer(&self, request: DrillRequest) {
         match request {
             DrillRequest::Start(_, reply) => {
-                let running = "a drill is running on this node: `pd drill report` shows it".to_owned();
+                let running = "a drill is already running on this node: see `pd drill report`".to_owned();
                 _ = reply.send(Err(DrillError::NotNow(running)));
             }
             DrillRequest::Stop(id, reply) => {
                 let is_known = self.known.borrow().iter().any(|drill| drill.id == id);
                 let refused = if is_known {
-                    DrillError::NotNow("this drill has ended".to_owned())
+                    DrillError::NotNow("this drill has already ended".to_owned())
                 } else {
                     DrillError::Unknown(id)
                 };
@@ -201,9 +201,9 @@ impl Task {
             ..Drill::default()
         };
         // A drill that is not on record must not start: nobody would know of it after a crash.
-        self.record(&drill).await.map_err(|error| {
-            DrillError::NotNow(format!("the record of the drill cannot be written: {error}"))
-        })?;
+        self.record(&drill)
+            .await
+            .map_err(|error| DrillError::NotNow(format!("cannot write the drill record: {error}")))?;
         tracing::warn!(drill = drill.id, kind = drill.kind, does = drill.does, "drill started");
         Ok((drill, plan, facts))
     }
@@ -225,13 +225,13 @@ impl Task {
         let open: Vec<_> =
             self.known.borrow().iter().filter(|drill| drill.ended_at.is_none()).cloned().collect();
         for mut drill in open {
-            let reason = "the process ended during the drill, and the failure with it";
+            let reason = "the process exited during the drill, which also removed the fault";
             tracing::warn!(drill = drill.id, kind = drill.kind, reason, "drill was interrupted");
             drill.phase = "ended".to_owned();
             (drill.verdict, drill.reason) = (Some("interrupted".to_owned()), Some(reason.to_owned()));
             drill.ended_at = Some(self.deps.clock.now().to_iso_millis());
             if let Err(error) = self.record(&drill).await {
-                tracing::error!(%error, "the record of a drill cannot be written");
+                tracing::error!(%error, "cannot write the drill record");
             }
             self.left.push((alert_key(&drill.id), self.deps.clock.monotonic() + SWEEP));
         }
@@ -244,7 +244,7 @@ impl Task {
         for (prefix, _) in &self.left {
             for key in self.deps.host.open_alerts(prefix) {
                 if let Err(reason) = self.deps.host.send(&key, None).await {
-                    tracing::debug!(key, reason, "an alert of an interrupted drill is still open");
+                    tracing::debug!(key, reason, "cannot resolve an alert left by an interrupted drill");
                 }
             }
         }

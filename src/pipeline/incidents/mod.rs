@@ -13,7 +13,7 @@ use pd_domain::event::EventAddress;
 use pd_domain::incidents::decide::decide;
 use pd_domain::incidents::evolve::evolve;
 use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::input::{Input, Poison};
+use pd_domain::incidents::input::{FailedTrigger, Input, Poison};
 use pd_domain::incidents::snapshot::{self, Record};
 use pd_domain::incidents::state::State;
 use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
@@ -22,6 +22,7 @@ use uuid::Uuid;
 use crate::stage::{Error, InputPosition, Lanes, SourceInput, Stage, WakeReason, Wakeup};
 
 pub use self::keys::load_keys;
+pub(crate) use self::read::events as read_events;
 
 #[derive(Debug)]
 pub struct Incidents {
@@ -88,19 +89,30 @@ impl Stage for Incidents {
     fn quarantine(&self, place: &InputPosition, input: &Input, reason: Arc<str>) -> Option<Input> {
         let door = place.journal.door().map_or(Uuid::nil(), |(door, _)| door);
         let address = EventAddress { door, seq: place.seq.0, index: place.index };
-        let (command, routing_key) = match input {
-            Input::Event(event) => (None, Some(event.routing_key)),
-            Input::Command(command) => (Some(command.id), None),
-            Input::Poison(poison) => (poison.command_id, poison.routing_key),
+        let bare = Poison::new(address, reason);
+        Some(Input::Poison(match input {
+            Input::Event(event) => {
+                let trigger = event.digest.as_ref().map(|excerpt| FailedTrigger {
+                    summary: excerpt.summary.clone(),
+                    dedup_key: Some(event.dedup_key.clone()),
+                });
+                Poison { routing_key: Some(event.routing_key), trigger, ..bare }
+            }
+            Input::Command(command) => Poison { command_id: Some(command.id), ..bare },
+            Input::Poison(poison) => Poison { needs_last_resort: true, ..poison.clone() },
             Input::Ping(_)
             | Input::Change(_)
             | Input::Notify(_)
             | Input::DoorRegistered { .. }
             | Input::DoorDrained { .. }
             | Input::Archived { .. }
-            | Input::Restored => (None, None),
-        };
-        Some(Input::Poison(Poison { address, command_id: command, routing_key, reason }))
+            | Input::StoreRecovered
+            | Input::Restored => bare,
+        }))
+    }
+
+    fn store_recovered(&self) -> Option<Input> {
+        Some(Input::StoreRecovered)
     }
 
     /// A door is finished when both its journals are.

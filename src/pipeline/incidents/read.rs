@@ -1,14 +1,12 @@
 //! Converts entries of journals into inputs of the incidents stage.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use pd_base::encoding::{self, truncate_middle};
 use pd_domain::change_event::IncomingChange;
 use pd_domain::command::Command;
-use pd_domain::event::{Event, EventAddress, RawBody, ellipsis};
+use pd_domain::event::{DedupKey, Event, EventAddress, RawBody, ellipsis};
 use pd_domain::heartbeat::{DETAIL_CHARS_MAX, Ping};
-use pd_domain::incidents::input::{Input, Poison};
+use pd_domain::incidents::input::{FailedTrigger, Input, Poison};
 use pd_domain::notify;
 use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
 use uuid::Uuid;
@@ -25,7 +23,11 @@ pub(super) fn read_inputs(
         return outcomes(log, seq, entry);
     }
     if entry.format != door::FORMAT {
-        let reason = format!("its format is {}, and this release reads {}", entry.format, door::FORMAT);
+        let reason = format!(
+            "the entry has format version {}, but this release supports version {}",
+            entry.format,
+            door::FORMAT
+        );
         return Err(Error::Unreadable { log: log.clone(), seq, reason });
     }
     match log.door() {
@@ -45,9 +47,10 @@ fn outcomes(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInpu
 fn registrations(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
     door::lines(&entry.body)
         .map(|line| match serde_json::from_slice::<DoorRegistration>(line) {
-            Ok(DoorRegistration { door, process, at, .. }) => {
-                Ok(SourceInput { accepted_at: at, input: Some(Input::DoorRegistered { door, process, at }) })
-            }
+            Ok(DoorRegistration { door, process, at, is_replay, .. }) => Ok(SourceInput {
+                accepted_at: at,
+                input: Some(Input::DoorRegistered { door, process, at, is_replay }),
+            }),
             Err(error) => Err(Error::Unreadable { log: log.clone(), seq, reason: error.to_string() }),
         })
         .collect()
@@ -64,9 +67,9 @@ fn commands(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
             Err(error) => {
                 let id = serde_json::from_slice::<CommandId>(line).map(|command| command.id).ok();
                 let address = EventAddress { door, seq: seq.0, index };
-                let reason = Arc::from(format!("the command cannot be read: {error}"));
-                let command = Some(id.unwrap_or(Uuid::nil()));
-                let poison = Poison { address, command_id: command, routing_key: None, reason };
+                let reason = format!("cannot parse the command: {error}");
+                let poison =
+                    Poison { command_id: Some(id.unwrap_or(Uuid::nil())), ..Poison::new(address, reason) };
                 SourceInput { accepted_at: entry.at, input: Some(Input::Poison(poison)) }
             }
         })
@@ -79,7 +82,7 @@ struct CommandId {
     id: Uuid,
 }
 
-fn events(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
+pub(crate) fn events(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
     (0..)
         .zip(door::records(&entry.body))
         .map(|(index, record)| {
@@ -92,8 +95,7 @@ fn events(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
                     SourceInput { accepted_at, input: Some(input) }
                 }
                 Err(damage) => {
-                    let poison =
-                        Poison { address, command_id: None, routing_key: None, reason: Arc::from(damage) };
+                    let poison = Poison::new(address, damage);
                     SourceInput { accepted_at: entry.at, input: Some(Input::Poison(poison)) }
                 }
             }
@@ -132,12 +134,16 @@ fn change(Record { head, body }: &Record<'_>) -> Option<Input> {
 fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
     let head = record.head;
     let poison = |routing_key, reason: String| {
-        Input::Poison(Poison { address, command_id: None, routing_key, reason: Arc::from(reason) })
+        Input::Poison(Poison {
+            routing_key,
+            trigger: salvage_trigger(record.body),
+            ..Poison::new(address, reason)
+        })
     };
     let (parsed, anew) = match door::read(record.body, None, head.routing_key.is_some()) {
         Ok(read) => read,
         // The door checked it by the same rules, so another release accepted it.
-        Err(error) => return poison(head.routing_key, format!("the event cannot be read: {error}")),
+        Err(error) => return poison(head.routing_key, format!("cannot parse the event: {error}")),
     };
     let Some(routing_key) = parsed.routing_key.or(head.routing_key) else {
         return poison(None, "the event has no routing key".to_owned());
@@ -157,4 +163,15 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
         directions: head.directions,
         body: RawBody(anew.unwrap_or_else(|| entry.slice_ref(record.body))),
     })
+}
+
+/// Takes what it can from an event that this release rejects.
+fn salvage_trigger(body: &[u8]) -> Option<FailedTrigger> {
+    let event: serde_json::Value = serde_json::from_slice(body).ok()?;
+    if matches!(event["event_action"].as_str(), Some("acknowledge" | "resolve")) {
+        return None;
+    }
+    let summary = event["payload"]["summary"].as_str().filter(|summary| !summary.trim().is_empty())?;
+    let dedup_key = event["dedup_key"].as_str().map(DedupKey::new);
+    Some(FailedTrigger { summary: summary.into(), dedup_key })
 }

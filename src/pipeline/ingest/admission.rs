@@ -311,6 +311,11 @@ impl Admission {
         }
     }
 
+    /// Called by the writer when it leaves its door, whose backlog says nothing about the outage buffer.
+    pub(super) fn door_abandoned(&self) {
+        self.gate().backlog = None;
+    }
+
     /// Called by the writer after a failed append.
     pub(super) fn failed(&self) {
         let now = self.clock.monotonic();

@@ -9,7 +9,7 @@ use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::directions::Ignored;
 use pd_domain::event::{DedupKey, EventAction, EventAddress, ellipsis};
-use pd_domain::id::{IncidentNumber, IntegrationId};
+use pd_domain::id::IntegrationId;
 use pd_domain::incident::{Alert, Incident};
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
@@ -17,7 +17,7 @@ use pd_domain::unapplied::{Reason, Unapplied};
 use pd_wire::rest::integration as wire;
 use uuid::Uuid;
 
-use super::{EventIntake, RejectReason, Tally, Written};
+use super::{EventIntake, RejectReason, Tally, Written, buffered_header};
 use crate::door::ParsedEvent;
 
 pub(super) const VIA_EVENTS: &str = "events";
@@ -98,6 +98,9 @@ impl Arrivals {
         }
         if !matches!(what, Stored::Implied) {
             self.push(at, origin, Outcome::Stored(written, what));
+        }
+        if written.is_buffered() {
+            return buffered_header::note_buffered();
         }
         let mut last = self.written.lock();
         if last.is_none_or(|last| last.door != written.door || last.seq < written.seq) {
@@ -191,6 +194,10 @@ impl EventIntake {
 
     /// `None`: its result is to be waited for.
     fn describe(&self, it: &Arrival, now: Timestamp) -> Option<wire::Arrival> {
+        if matches!(it.outcome, Outcome::Stored(written, _) if written.is_buffered()) {
+            let result = "buffered on this server during a database outage".to_owned();
+            return Some(wire::Arrival { result, ..describe(&self.state(), it, true) });
+        }
         let waits = matches!(it.outcome, Outcome::Stored(written, _) if !self.is_decided(written));
         (!waits || now.since(it.at) >= UNDECIDED_FOR).then(|| describe(&self.state(), it, waits))
     }
@@ -222,8 +229,8 @@ fn reason_text(it: &Unapplied) -> String {
         Reason::Dropped(rule) => format!("dropped by the {rule}"),
         Reason::ServiceDisabled => "the service is disabled".to_owned(),
         Reason::NoOpenAlert => "no open alert has this dedup key".to_owned(),
-        Reason::Outdated => "outdated: a later event of this alert came first".to_owned(),
-        Reason::Retry => "a repetition: it came before with the same id".to_owned(),
+        Reason::Outdated => "out of order: a newer event for this alert arrived first".to_owned(),
+        Reason::Retry => "duplicate: an event with the same ID was already received".to_owned(),
     };
     if it.more == 0 { reason } else { format!("{reason}; {} more are not listed", it.more) }
 }
@@ -288,7 +295,7 @@ fn effect(
         }
         Stored::Event { action, key, summary } => {
             let none = match action {
-                EventAction::Trigger => "no alert has it: dropped by a rule, service disabled, or archived",
+                EventAction::Trigger => "no matching alert: dropped by a rule, service disabled, or archived",
                 EventAction::Acknowledge | EventAction::Resolve => "no alert has this dedup key",
             };
             let about = format!("{}: {}", action.as_str(), summary.as_deref().unwrap_or(key.as_str()));
@@ -312,10 +319,10 @@ fn find_alert<'s>(
         |incident: &'s Arc<Incident>| incident.alerts.iter().rev().map(move |alert| (incident, alert));
     let mut newest = state.incidents.values().rev().flat_map(alerts).take(ALERTS_SEARCHED);
     newest.find(|(_, it)| it.first == address || it.latest == address).or_else(|| {
-        let bound = |number| (integration, key.clone(), IncidentNumber::new(number));
-        let closed = state.closed_alerts.range(bound(0)..=bound(u64::MAX)).rev().map(|(.., number)| number);
-        let numbers = state.open_alerts.get(&(integration, key.clone())).into_iter().chain(closed);
-        let mut known = numbers.filter_map(|number| state.incidents.get(number)).flat_map(alerts);
+        let open =
+            state.open_alerts.get(&(integration, key.clone())).and_then(|number| state.incidents.get(number));
+        let mut known =
+            open.into_iter().chain(state.closed_incidents(integration, key).rev()).flat_map(alerts);
         known.find(|(_, it)| it.dedup_key == *key && (it.first.door != address.door || it.first <= address))
     })
 }

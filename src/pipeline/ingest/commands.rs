@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::clock::within;
-use pd_domain::command::{Actor, Command, CommandResult, Operation};
+use pd_domain::command::{Actor, Command, CommandResult, Operation, Rejection};
 use pd_domain::format;
 use pd_domain::incidents::state::State;
+use pd_store::journal::ENTRY_BYTES_MAX;
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -34,7 +35,7 @@ pub enum SubmitError {
     #[error(transparent)]
     Refused(#[from] IngestError),
     /// It was accepted and will be decided, but not within the time that we wait.
-    #[error("the command was accepted as {id} but has not been decided yet; it will take effect later")]
+    #[error("the command was accepted as {id} but has not been processed yet; it will take effect later")]
     Pending { id: Uuid },
 }
 
@@ -67,6 +68,11 @@ impl CommandIntake {
         let id = self.deps.ids.uuid(now);
         let command = Command { id, actor, accepted_at: now, idempotency_key, operation: ask };
         let record = encode(&command);
+        if record.len() > ENTRY_BYTES_MAX {
+            let error =
+                format!("this change is larger than {ENTRY_BYTES_MAX} bytes: split it into smaller ones");
+            return Ok(CommandResult::Rejected(Rejection::Invalid { errors: vec![error] }));
+        }
         let permit = self.admission.enter(None, record.len()).ok_or(IngestError::Overloaded)?;
         self.writer.write(None, record, WRITE_TIMEOUT).await?;
         drop(permit);

@@ -14,7 +14,7 @@ use uuid::Uuid;
 
 use super::arrivals::{Arrivals, Origin, Stored, VIA_EVENTS};
 use super::{Admission, Deps, IngestError, Limits, Writer, Written};
-use crate::door::{self, EventError, Head, ParsedEvent};
+use crate::door::{self, EventError, Head, ParsedEvent, guess_routing_key};
 use crate::overload::SenderId;
 
 #[derive(Clone)]
@@ -112,8 +112,8 @@ impl EventIntake {
     /// Fails with the reason if no events are accepted at present.
     pub(super) fn check_open(&self) -> Result<(), IngestError> {
         match self.deps.closed.borrow().as_ref() {
-            Some(reason) => Err(IngestError::Store(reason.clone())),
-            None => Ok(()),
+            Some(reason) if self.deps.usable_buffer().is_none() => Err(IngestError::Store(reason.clone())),
+            _ => Ok(()),
         }
     }
 
@@ -157,7 +157,9 @@ impl EventIntake {
         let (parsed, rewritten) = door::read(body, None, false).map_err(invalid)?;
         let body = rewritten.as_deref().unwrap_or(body);
         let (head, _) = self.head(&parsed, None, None, body.len());
-        self.store(parsed.routing_key.map(|key| self.sender(key)), &head, body).await?;
+        let sender = parsed.routing_key.map(|key| self.sender(key));
+        // Some of these test the store, and the rest are sent again.
+        self.writer.write_unbuffered(sender, encode(&head, body), self.limits.answer_timeout).await?;
         Ok(())
     }
 
@@ -189,22 +191,20 @@ impl EventIntake {
         head: &Head,
         body: &[u8],
     ) -> Result<Written, IngestError> {
-        let mut record = Vec::with_capacity(body.len() + 200);
-        door::encode(head, body, &mut record);
-        self.writer.write(sender, record, self.limits.answer_timeout).await
+        self.writer.write(sender, encode(head, body), self.limits.answer_timeout).await
     }
 
     /// Stores an event again under a new id. A failure is of no concern to its sender.
     async fn store_duplicate(&self, sender: Option<SenderId>, head: &Head, body: &Bytes) {
         let head = Head { id: self.deps.ids.uuid(head.at), ..head.clone() };
         if let Err(reason) = self.store(sender, &head, body).await {
-            tracing::debug!(%reason, "an event was not stored a second time");
+            tracing::debug!(%reason, "cannot store the duplicate of an event");
         }
     }
 
     /// The sender for whom an event with this key counts.
     pub(super) fn sender(&self, key: RoutingKey) -> SenderId {
-        let state = self.deps.state.borrow();
+        let state = self.state();
         if state.routing_keys.contains_key(&key) || state.heartbeat_keys.contains_key(&key) {
             SenderId::Known(key)
         } else {
@@ -215,7 +215,7 @@ impl EventIntake {
     /// The latest state, if it lacks what `has` looks for. What this process does not know may be new, so the latest
     /// state is checked, too; if that is not available, the input is accepted.
     pub(super) async fn latest_without(&self, has: impl Fn(&State) -> bool + Send) -> Option<Arc<State>> {
-        if has(&self.deps.state.borrow()) {
+        if has(&self.state()) {
             return None;
         }
         self.deps.latest.latest().await.filter(|state| !has(state))
@@ -223,8 +223,8 @@ impl EventIntake {
 
     /// Refuses the key of an integration that has a secret: otherwise the key alone would do at another endpoint.
     pub fn check_unsigned(&self, key: RoutingKey) -> Result<(), RejectReason> {
-        if self.deps.state.borrow().integration_with_key(key).is_some_and(|(_, it)| it.secret.is_some()) {
-            let error = "this integration takes only signed webhooks: use the key of another one";
+        if self.state().integration_with_key(key).is_some_and(|(_, it)| it.secret.is_some()) {
+            let error = "this integration only accepts signed webhooks: use a different integration's key";
             return Err(RejectReason::invalid(StatusCode::BAD_REQUEST, error));
         }
         Ok(())
@@ -232,12 +232,12 @@ impl EventIntake {
 
     /// Refuses a key that was replaced, once the overlap is over.
     pub fn check_not_ended(&self, key: RoutingKey) -> Result<(), RejectReason> {
-        let state = self.deps.state.borrow();
+        let state = self.state();
         let replaced = state.integration_with_key(key).filter(|(_, it)| it.routing_key != key);
         match replaced.and_then(|(_, it)| it.key_ended_at(key, self.deps.clock.now())) {
             None => Ok(()),
             Some(at) => {
-                let error = format!("Invalid routing key: it was replaced, and ended at {}", at.to_iso());
+                let error = format!("Invalid routing key: it was rotated and expired at {}", at.to_iso());
                 Err(RejectReason::invalid(StatusCode::BAD_REQUEST, error))
             }
         }
@@ -258,6 +258,12 @@ impl EventIntake {
             }
         }
     }
+}
+
+fn encode(head: &Head, body: &[u8]) -> Vec<u8> {
+    let mut record = Vec::with_capacity(body.len() + 200);
+    door::encode(head, body, &mut record);
+    record
 }
 
 pub(super) fn invalid(error: EventError) -> RejectReason {
@@ -288,17 +294,6 @@ pub(super) fn hashed_id(whole: &str) -> Uuid {
     let mut bytes = [0; 16];
     bytes.copy_from_slice(&Sha256::digest(whole.as_bytes())[..16]);
     uuid::Builder::from_custom_bytes(bytes).into_uuid()
-}
-
-/// The first routing key in a body, found without parsing. If it is not the event's own key, the event can be refused
-/// because of it here, but never counts for it.
-fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
-    const NAME: &[u8] = b"\"routing_key\"";
-    const KEY: usize = 32;
-    let at = memchr::memmem::find(body, NAME)? + NAME.len();
-    let mut rest = body[at..].trim_ascii_start();
-    rest = rest.strip_prefix(b":")?.trim_ascii_start().strip_prefix(b"\"")?;
-    std::str::from_utf8(rest.get(..KEY)?).ok()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ pub(super) async fn success(
     respond(&door, &key, Some(PingKind::Success), request).await
 }
 
-/// `/heartbeat/{key}/{what}`
+/// `/heartbeat/{key}/{signal}`
 pub(super) async fn typed_ping(
     Extract(door): Extract<Arc<EventIntake>>,
     Path((key, what)): Path<(String, String)>,
@@ -52,12 +52,20 @@ pub(super) async fn typed_ping(
 
 async fn respond(door: &EventIntake, key: &str, kind: Option<PingKind>, request: Request<Body>) -> Response {
     let Some(kind) = kind else {
-        let error = "after the key comes nothing, `start`, `fail` or an exit status from 0 to 255".to_owned();
+        let error = "invalid heartbeat URL suffix: expected `start`, `fail` or an exit status from 0 to 255"
+            .to_owned();
         return json_response(StatusCode::NOT_FOUND, &EventResponse::invalid(vec![error]), None);
     };
     match accept(door, key, kind, request).await {
         Ok(()) => json_response(StatusCode::OK, &EventResponse::ping_accepted(), None),
         Err(refusal) => {
+            let is_success = matches!(kind, PingKind::Success | PingKind::Exit(0));
+            if is_success
+                && matches!(refusal, RejectReason::Later(_))
+                && let Ok(key) = key.parse()
+            {
+                door.postpone_deadline(key);
+            }
             door.refused(Origin { via: VIA_HEARTBEAT, key: key.parse().ok() }, &refusal);
             door.refusal_response(refusal).await
         }
@@ -94,10 +102,22 @@ impl EventIntake {
         self.check_open()?;
         let sender = Some(self.sender(key));
         let _permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
+        let is_success = matches!(ping.kind, PingKind::Success | PingKind::Exit(0));
         let head = Head { ping: Some(ping), ..self.new_head(Some(key), body.len()) };
         let written = self.store(sender, &head, body).await?;
         self.arrivals.stored(head.at, Origin { via: VIA_HEARTBEAT, key: Some(key) }, written, Stored::Ping);
+        // The heartbeat may be checked before a long replay reaches this ping.
+        if is_success && written.is_buffered() {
+            self.postpone_deadline(key);
+        }
         Ok(())
+    }
+
+    /// The job is alive although its ping is not in the store, so its heartbeat must not alert.
+    fn postpone_deadline(&self, key: RoutingKey) {
+        if let Some(heartbeat) = self.state().heartbeat_keys.get(&key) {
+            self.tally().count_rejected_ping(*heartbeat, self.deps.clock.now());
+        }
     }
 }
 
@@ -116,7 +136,7 @@ async fn held(door: &EventIntake, mut body: Body) -> Vec<u8> {
 /// Refuses a key that no heartbeat has.
 async fn check_key(door: &EventIntake, text: &str) -> Result<RoutingKey, RejectReason> {
     let unknown = || {
-        let error = "no heartbeat has this key: `pd heartbeat list` shows all heartbeats".to_owned();
+        let error = "heartbeat not found: run `pd heartbeat list` to see all heartbeats".to_owned();
         RejectReason::from(InvalidEvent::new(StatusCode::NOT_FOUND, EventResponse::invalid(vec![error])))
     };
     let key: RoutingKey = text.parse().map_err(|_| unknown())?;

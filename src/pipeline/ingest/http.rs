@@ -1,5 +1,6 @@
 //! `POST /v2/enqueue`: PagerDuty's Events v2.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,12 +14,13 @@ use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
 use pd_domain::service::RoutingKey;
+use pd_wire::endpoints::{PING_HEARTBEAT, SEND_EVENT};
 use pd_wire::event::EventResponse;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::arrivals::{Origin, VIA_EVENTS};
 use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
-use super::{IngestError, heartbeat};
+use super::{IngestError, heartbeat, with_buffered_header};
 use crate::door::{EVENT_BYTES_MAX, EVENT_BYTES_READ};
 
 /// Memory that is reserved for a body before any of it arrives.
@@ -30,18 +32,20 @@ const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 pub fn router(events: EventIntake) -> Router {
     Router::new()
         .route("/heartbeat/{key}", get(heartbeat::success).post(heartbeat::success))
-        .route("/heartbeat/{key}/{what}", get(heartbeat::typed_ping).post(heartbeat::typed_ping))
+        .route(PING_HEARTBEAT.route.path, get(heartbeat::typed_ping).post(heartbeat::typed_ping))
         .with_state(Arc::new(events.clone()))
         .merge(events_router(events))
 }
 
 /// Only events, for which the routing keys are enough of the state.
 pub fn events_router(events: EventIntake) -> Router {
-    Router::new().route("/v2/enqueue", post(enqueue).fallback(wrong_method)).with_state(Arc::new(events))
+    Router::new()
+        .route(SEND_EVENT.route.path, post(enqueue).fallback(wrong_method))
+        .with_state(Arc::new(events))
 }
 
 async fn wrong_method(method: Method) -> Response {
-    let errors = vec![format!("events are sent by POST, not by {method}")];
+    let errors = vec![format!("events must be sent with POST, not {method}")];
     let mut response =
         json_response(StatusCode::METHOD_NOT_ALLOWED, &EventResponse::unrecognized(errors), None);
     response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("POST"));
@@ -49,10 +53,14 @@ async fn wrong_method(method: Method) -> Response {
 }
 
 async fn enqueue(Extract(events): Extract<Arc<EventIntake>>, request: Request<Body>) -> Response {
-    match events.take(request).await {
-        Ok(dedup_key) => json_response(StatusCode::ACCEPTED, &EventResponse::accepted(dedup_key), None),
-        Err(refusal) => events.refusal_response(refusal).await,
-    }
+    // Pinned here, because the wrapper would otherwise hold several copies of this large future.
+    let respond = pin!(async {
+        match events.take(request).await {
+            Ok(dedup_key) => json_response(StatusCode::ACCEPTED, &EventResponse::accepted(dedup_key), None),
+            Err(refusal) => events.refusal_response(refusal).await,
+        }
+    });
+    with_buffered_header(respond).await
 }
 
 impl EventIntake {
@@ -150,10 +158,10 @@ impl EventIntake {
             Some(Some(Err(error))) => {
                 let late = is_timeout(&error);
                 let status = if late { StatusCode::REQUEST_TIMEOUT } else { StatusCode::BAD_REQUEST };
-                (status, format!("the body could not be read: {error}"))
+                (status, format!("cannot read the request body: {error}"))
             }
             None => {
-                let error = format!("the body did not arrive within {} s", timeout.as_secs());
+                let error = format!("the request body was not received within {} s", timeout.as_secs());
                 (StatusCode::REQUEST_TIMEOUT, error)
             }
         };
@@ -181,6 +189,7 @@ impl EventIntake {
             IngestError::Store(_)
             | IngestError::QueueTimeout
             | IngestError::Unknown
+            | IngestError::BufferFull
             | IngestError::ShuttingDown => {
                 json_response(StatusCode::SERVICE_UNAVAILABLE, &EventResponse::unavailable(errors), after)
             }
@@ -208,8 +217,8 @@ pub fn charset(headers: &HeaderMap) -> Option<String> {
 
 fn too_large() -> RejectReason {
     let error = format!(
-        "the event is too large: send only the end of its details, or pipe them into `pd trigger -`, which cuts them; an \
-         event may have at most {EVENT_BYTES_READ} bytes"
+        "the event is too large: send only the last part of the details, or pipe them into `pd trigger -`, \
+         which truncates them; the limit is {EVENT_BYTES_READ} bytes"
     );
     invalid(StatusCode::PAYLOAD_TOO_LARGE, EventResponse::invalid(vec![error]))
 }

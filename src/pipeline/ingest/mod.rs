@@ -5,6 +5,7 @@
 
 mod admission;
 mod arrivals;
+mod buffered_header;
 mod commands;
 mod events;
 mod heartbeat;
@@ -22,9 +23,11 @@ use uuid::Uuid;
 
 pub use admission::{Admission, Gauge, Limits};
 pub use arrivals::Origin;
+pub use buffered_header::with_buffered_header;
 pub use commands::{CommandIntake, SubmitError};
 pub use events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
 pub use http::{charset, events_router, router};
+pub(crate) use registration::register_for_replay;
 pub use registration::{FirstDoor, close_others, register};
 pub use tally::Tally;
 pub use translated::{Content, Translated};
@@ -35,6 +38,7 @@ use pd_base::ids::SharedIds;
 use pd_domain::incidents::state::State;
 use pd_store::journal::{JournalName, JournalStore, Seq};
 
+use crate::buffer::Buffer;
 use crate::overload::StageProgress;
 use crate::stage::{WakeReason, Wakeup};
 
@@ -50,10 +54,11 @@ pub enum IngestError {
     #[error("not stored: the store timed out; try again")]
     QueueTimeout,
     /// The store did not answer in time: it may or may not be stored.
-    #[error(
-        "the store did not answer in time, so this may or may not be stored; send it again with the same key"
-    )]
+    #[error("the store timed out, so the request may or may not have been stored; retry with the same key")]
     Unknown,
+    /// The store is down, and the sender's share of the outage buffer is used up.
+    #[error("the database is unavailable, and this routing key's share of the outage buffer is full")]
+    BufferFull,
     #[error("this process is shutting down")]
     ShuttingDown,
 }
@@ -85,10 +90,17 @@ pub struct Deps {
     pub latest: Arc<dyn LatestState>,
     /// Why no events are accepted at present; `None`: they are.
     pub closed: watch::Receiver<Option<String>>,
+    /// Takes events while the store is unavailable.
+    pub buffer: Option<Buffer>,
 }
 
 impl Deps {
-    fn wake(&self, signal: WakeReason) {
+    /// The buffer, if it would take events now.
+    fn usable_buffer(&self) -> Option<&Buffer> {
+        self.buffer.as_ref().filter(|buffer| buffer.is_usable())
+    }
+
+    pub(crate) fn wake(&self, signal: WakeReason) {
         self.wakeup.wake(signal);
     }
 }

@@ -30,9 +30,19 @@ impl From<Uuid> for FirstDoor {
 
 /// Registers a new door. Nothing may be written to its journals before this has returned.
 pub async fn register(deps: &Deps) -> Result<Uuid, Error> {
+    register_door(deps, false).await
+}
+
+/// Registers a door for the events of the outage buffer.
+pub(crate) async fn register_for_replay(deps: &Deps) -> Result<Uuid, Error> {
+    register_door(deps, true).await
+}
+
+async fn register_door(deps: &Deps, is_replay: bool) -> Result<Uuid, Error> {
     let now = deps.clock.now();
     let door = deps.ids.uuid(now);
-    let registered = DoorRegistration { door, process: deps.process, at: now, node: deps.node.clone() };
+    let registered =
+        DoorRegistration { door, process: deps.process, at: now, node: deps.node.clone(), is_replay };
     let mut body = serde_json::to_vec(&registered).expect("ids and names");
     body.push(b'\n');
     let entry = Entry {

@@ -46,8 +46,12 @@ pub enum Content {
 }
 
 impl EventIntake {
+    /// After a restart during a database outage, this is the saved configuration.
     pub fn state(&self) -> Arc<State> {
-        Arc::clone(&self.deps.state.borrow())
+        match &self.deps.buffer {
+            Some(buffer) => buffer.last_known_state(),
+            None => Arc::clone(&self.deps.state.borrow()),
+        }
     }
 
     /// Looks something up; `None` only if the latest state does not have it either. Without its integration nothing can
@@ -57,7 +61,10 @@ impl EventIntake {
             return Ok(Some(found));
         }
         let latest = self.deps.latest.latest().await.filter(|state| state.account.is_some());
-        Ok(find(&*latest.ok_or_else(|| RejectReason::unavailable("the configuration cannot be read now"))?))
+        Ok(find(
+            &*latest
+                .ok_or_else(|| RejectReason::unavailable("the configuration is temporarily unavailable"))?,
+        ))
     }
 
     /// The state once everything that this process has accepted is decided; `None` if that takes long.
@@ -94,7 +101,10 @@ impl EventIntake {
         }
         let count = u32::try_from(stored.len()).ok().filter(|_| records.len() <= ENTRY_BYTES_MAX);
         let count = count.ok_or_else(|| {
-            RejectReason::invalid(StatusCode::PAYLOAD_TOO_LARGE, "too much at once: send fewer alerts")
+            RejectReason::invalid(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                "the request is too large: send fewer alerts at a time",
+            )
         })?;
         // No share is smaller than the largest single event.
         let bytes = records.len().min(door::EVENT_BYTES_MAX);

@@ -1,5 +1,7 @@
 //! The task that owns one of a door's journals, and writes all waiting inputs as one entry.
 
+mod outage;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,11 +42,21 @@ pub struct Written {
     pub index: u32,
 }
 
+impl Written {
+    /// The input is in the outage buffer, and has no address yet.
+    const BUFFERED: Self = Self { door: Uuid::nil(), seq: Seq::FIRST, index: 0 };
+
+    pub fn is_buffered(&self) -> bool {
+        self.door.is_nil()
+    }
+}
+
 struct Input {
     sender: Option<SenderId>,
     /// Number of events in `record`.
     count: u32,
     record: Vec<u8>,
+    may_buffer: bool,
     came_at: Duration,
     ticket: Ticket,
     reply: oneshot::Sender<Result<Written, IngestError>>,
@@ -118,6 +130,7 @@ impl Writer {
             kind,
             next: Seq::FIRST,
             inputs,
+            left_over: None,
             admission,
             budget,
         };
@@ -143,10 +156,31 @@ impl Writer {
         count: u32,
         patience: Duration,
     ) -> Result<Written, IngestError> {
+        self.enqueue(sender, record, count, true, patience).await
+    }
+
+    /// As [`Self::write`], but fails instead of using the outage buffer.
+    pub(super) async fn write_unbuffered(
+        &self,
+        sender: Option<SenderId>,
+        record: Vec<u8>,
+        patience: Duration,
+    ) -> Result<Written, IngestError> {
+        self.enqueue(sender, record, 1, false, patience).await
+    }
+
+    async fn enqueue(
+        &self,
+        sender: Option<SenderId>,
+        record: Vec<u8>,
+        count: u32,
+        may_buffer: bool,
+        patience: Duration,
+    ) -> Result<Written, IngestError> {
         let (reply, answer) = oneshot::channel();
         let waiting = CancelOnDrop(Ticket::default());
         let (came_at, ticket) = (self.clock.monotonic(), waiting.0.clone());
-        let input = Input { sender, count, record, came_at, ticket, reply };
+        let input = Input { sender, count, record, may_buffer, came_at, ticket, reply };
         match self.inputs.try_send(input) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => return Err(IngestError::Overloaded),
@@ -169,6 +203,8 @@ struct Task {
     kind: JournalKind,
     next: Seq,
     inputs: mpsc::Receiver<Input>,
+    /// The input that did not fit into the previous batch.
+    left_over: Option<Input>,
     admission: Admission,
     /// Limits the retries of appends.
     budget: RetryBudget,
@@ -181,32 +217,50 @@ enum WriteResult {
     Closed,
     /// Not written; the senders have their answers.
     Failed,
+    /// The store has failed, and the senders are still waiting.
+    Unavailable(Error),
+}
+
+/// What to do when the store fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OnFailure {
+    Reject,
+    /// Leave the inputs to the outage buffer.
+    GiveUp,
 }
 
 impl Task {
     async fn run(mut self) {
-        let mut waiting: Vec<Input> = Vec::new();
-        let mut left = None;
-        while let Some(first) = match left.take() {
-            Some(input) => Some(input),
-            None => self.inputs.recv().await,
-        } {
+        while let Some(mut waiting) = self.next_batch().await {
+            match self.deps.usable_buffer().filter(|_| self.kind == JournalKind::Events).cloned() {
+                Some(buffer) => self.write_or_buffer(waiting, &buffer).await,
+                None => drop(self.write(&mut waiting, OnFailure::Reject).await),
+            }
+        }
+    }
+
+    /// Waits for inputs. `None` when all writers are dropped. Cancelling it loses nothing.
+    async fn next_batch(&mut self) -> Option<Vec<Input>> {
+        let mut waiting = Vec::new();
+        while waiting.is_empty() {
+            let first = match self.left_over.take() {
+                Some(input) => input,
+                None => self.inputs.recv().await?,
+            };
             let mut bytes = first.record.len();
             waiting.push(first);
             while waiting.len() < BATCH_INPUTS && bytes < BATCH_BYTES {
                 let Ok(input) = self.inputs.try_recv() else { break };
                 if bytes + input.record.len() > BATCH_BYTES {
-                    left = Some(input);
+                    self.left_over = Some(input);
                     break;
                 }
                 bytes += input.record.len();
                 waiting.push(input);
             }
             self.drop_cancelled(&mut waiting);
-            if !waiting.is_empty() {
-                self.write(&mut waiting).await;
-            }
         }
+        Some(waiting)
     }
 
     /// Drops inputs that nobody waits for: their senders were told to retry, or have disconnected. Storing them would
@@ -222,7 +276,10 @@ impl Task {
     }
 
     /// Writes one entry, and answers all its senders.
-    async fn write(&mut self, waiting: &mut Vec<Input>) {
+    ///
+    /// # Errors
+    /// Only with [`OnFailure::GiveUp`]. The senders have no answers then.
+    async fn write(&mut self, waiting: &mut Vec<Input>, on_failure: OnFailure) -> Result<(), Error> {
         let mut body = Vec::with_capacity(waiting.iter().map(|input| input.record.len()).sum());
         for input in waiting.iter() {
             body.extend_from_slice(&input.record);
@@ -235,7 +292,11 @@ impl Task {
                     Ok(door) => door,
                     Err(error) => {
                         self.failed();
-                        return refuse(waiting, &IngestError::Store(error.to_string()));
+                        if on_failure == OnFailure::GiveUp {
+                            return Err(error);
+                        }
+                        refuse(waiting, &IngestError::Store(error.to_string()));
+                        return Ok(());
                     }
                 },
             };
@@ -244,7 +305,7 @@ impl Task {
                     let _ = input.reply.send(Ok(Written { door, seq: self.next, index }));
                 }
             }
-            match self.append(door, body.clone(), waiting).await {
+            match self.append(door, body.clone(), waiting, on_failure).await {
                 WriteResult::Written(seq) => {
                     let senders = waiting.iter().flat_map(|input| (0..input.count).map(|_| input.sender));
                     self.admission.stored(door, seq, senders);
@@ -255,17 +316,24 @@ impl Task {
                         let _ = input.reply.send(Ok(Written { door, seq, index }));
                         index += input.count;
                     }
-                    return;
+                    return Ok(());
                 }
                 // The door was silent for so long that it was closed: continue with a new one.
                 WriteResult::Closed => self.door = None,
-                WriteResult::Failed => return,
+                WriteResult::Failed => return Ok(()),
+                WriteResult::Unavailable(error) => return Err(error),
             }
         }
     }
 
     /// Appends an entry until the result is known.
-    async fn append(&mut self, door: Uuid, body: Bytes, waiting: &mut Vec<Input>) -> WriteResult {
+    async fn append(
+        &mut self,
+        door: Uuid,
+        body: Bytes,
+        waiting: &mut Vec<Input>,
+        on_failure: OnFailure,
+    ) -> WriteResult {
         let clock = Arc::clone(&self.deps.clock);
         let log = self.kind.journal(door);
         let now = clock.now();
@@ -306,7 +374,10 @@ impl Task {
                     if !patient
                         || matches!(error, Error::NoSpace { .. } | Error::Invalid(_) | Error::Damaged(_))
                     {
-                        tracing::warn!(%log, %error, "cannot store inputs");
+                        if on_failure == OnFailure::GiveUp {
+                            return WriteResult::Unavailable(error);
+                        }
+                        tracing::warn!(%log, %error, "failed to store incoming requests");
                         let told = if unknown {
                             IngestError::Unknown
                         } else {

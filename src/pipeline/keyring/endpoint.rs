@@ -42,7 +42,7 @@ impl Keyring {
         let address = match (change.address, old) {
             (Some(address), _) => seal(&address, old.map(|old| &old.address))?,
             (None, Some(old)) => old.address.clone(),
-            (None, None) => return Err("url: missing; give the URL that gets the events".to_owned()),
+            (None, None) => return Err("url: missing; specify the URL to send events to".to_owned()),
         };
         let secret = match change.secret {
             Some(secret) => {
@@ -62,7 +62,7 @@ impl Keyring {
                     seal(&value, old)?
                 }
                 (None, Some(old)) => old.clone(),
-                (None, None) => return Err(format!("custom_headers: give the value of `{name}`")),
+                (None, None) => return Err(format!("custom_headers: missing value for `{name}`")),
             };
             Ok((Arc::from(name), value))
         };
@@ -87,7 +87,7 @@ impl Keyring {
 fn check(what: &str, text: &str) -> Result<(), String> {
     let is_valid = |text: &str| text.bytes().all(|byte| byte == b'\t' || (b' '..=b'~').contains(&byte));
     if text.is_empty() || text.len() > TEXT_MAX || !is_valid(text) {
-        return Err(format!("{what} must have 1 to {TEXT_MAX} ASCII characters and no line break"));
+        return Err(format!("{what} must be 1 to {TEXT_MAX} ASCII characters with no line breaks"));
     }
     Ok(())
 }
@@ -125,7 +125,7 @@ mod tests {
                     secret: Some("ä".to_owned()),
                     ..Default::default()
                 },
-                "secret must have",
+                "secret must be 1 to",
             ),
             (
                 EndpointChange {
@@ -133,7 +133,7 @@ mod tests {
                     headers: Some(vec![header("X-New", None)]),
                     ..Default::default()
                 },
-                "custom_headers: give the value of `X-New`",
+                "custom_headers: missing value for `X-New`",
             ),
             (
                 EndpointChange {
@@ -141,7 +141,7 @@ mod tests {
                     headers: Some(vec![header("X-New", Some("a\r\nb"))]),
                     ..Default::default()
                 },
-                "custom_headers: the value of `X-New` must have",
+                "custom_headers: the value of `X-New` must be 1 to",
             ),
         ] {
             let error = edit(None, change).unwrap_err();

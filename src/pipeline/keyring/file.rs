@@ -55,11 +55,15 @@ pub fn rotate(
     let mut file = KeyFile::read(path)?;
     let next = match (file.next.take(), go_on) {
         (Some(next), true) => next,
-        (None, true) => return Err(Error::Rotation("no rotation has begun: run it without --finish first")),
+        (None, true) => {
+            return Err(Error::Rotation(
+                "no key rotation is in progress: run the command without --finish first",
+            ));
+        }
         (Some(_), false) => {
             return Err(Error::Rotation(
-                "a rotation has begun: once every node has a copy of the key file and was started again, run it with \
-                 --finish",
+                "a key rotation is already in progress: copy the key file to every node, restart them, \
+                 then run the command with --finish",
             ));
         }
         (None, false) => draw(ids),

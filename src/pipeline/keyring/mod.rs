@@ -35,17 +35,15 @@ const KEY_BYTES: usize = 32;
 pub enum Error {
     #[error("cannot use the key file {}: {reason}", path.display())]
     File { path: PathBuf, reason: io::Error },
-    #[error("the key file {} does not hold a key: expected a first line of 43 base64 characters", .0.display())]
+    #[error("the key file {} does not contain a key: expected 43 base64 characters on the first line", .0.display())]
     Malformed(PathBuf),
     /// A rotation must be finished first, or none has started.
     #[error("{0}")]
     Rotation(&'static str),
     /// Sealed with another installation's key, or damaged.
-    #[error(
-        "sealed with the key {sealed}, but this installation's key is {ours}: was the key file replaced?"
-    )]
+    #[error("encrypted with key {sealed}, but this installation's key is {ours}: was the key file replaced?")]
     OtherKey { sealed: String, ours: String },
-    #[error("sealed text is damaged")]
+    #[error("the encrypted data is corrupt")]
     Damaged,
 }
 

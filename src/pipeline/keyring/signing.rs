@@ -16,7 +16,7 @@ impl Keyring {
     pub fn seal_signing_secret(&self, plain: &str, ids: &dyn Ids) -> Result<Option<SigningSecret>, String> {
         let plain = plain.trim();
         if plain.len() > SECRET_BYTES_MAX {
-            return Err(format!("a secret has at most {SECRET_BYTES_MAX} bytes"));
+            return Err(format!("the secret must be at most {SECRET_BYTES_MAX} bytes"));
         }
         let key = self.new_user_key(ids);
         // As hex, because fingerprints ignore letter case.

@@ -88,15 +88,12 @@ pub(super) async fn attempt(
                 }
                 send(&message, claim, deps, transport).await
             }
-            None => AttemptOutcome::NotTried {
-                after: Duration::ZERO,
-                reason: Arc::from("the account is not known"),
-            },
+            None => {
+                AttemptOutcome::NotTried { after: Duration::ZERO, reason: Arc::from("account not found") }
+            }
         },
         Err(error) => cannot_open(&error),
-        Ok(None) => {
-            AttemptOutcome::NotTried { after: Duration::ZERO, reason: Arc::from("the user is not known") }
-        }
+        Ok(None) => AttemptOutcome::NotTried { after: Duration::ZERO, reason: Arc::from("user not found") },
     };
     outcomes.push((ids, outcome));
     outcomes
@@ -123,7 +120,7 @@ async fn send(message: &Message, claim: &Claim, deps: &Deps, transport: &dyn Tra
     match within(&*deps.clock, limit, transport.send(message)).await {
         Some(outcome) => outcome.into(),
         None => {
-            let reason = format!("no answer within {} s", limit.as_secs());
+            let reason = format!("no response within {} s", limit.as_secs());
             AttemptOutcome::Unknown { reason: Arc::from(reason) }
         }
     }
@@ -141,13 +138,13 @@ fn time_left(claim: &Claim, deps: &Deps) -> Duration {
 
 /// The claim's deadline has passed: it must not be sent any more.
 pub(super) fn deadline_passed() -> AttemptOutcome {
-    let reason = Arc::from("this process was too busy to send it before its deadline");
+    let reason = Arc::from("the server was too busy to send the notification before the deadline");
     AttemptOutcome::NotTried { after: Duration::ZERO, reason }
 }
 
 /// The key file is not the one that the address was sealed with.
 pub(super) fn cannot_open(error: &crate::keyring::Error) -> AttemptOutcome {
-    AttemptOutcome::Permanent { reason: Arc::from(format!("the address cannot be opened: {error}")) }
+    AttemptOutcome::Permanent { reason: Arc::from(format!("cannot decrypt the address: {error}")) }
 }
 
 impl From<transport::Outcome> for AttemptOutcome {

@@ -1,16 +1,17 @@
 //! Checks which notifications are still needed, and writes messages, both by the latest state of the incidents.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::channel::{Channel, Provider};
+use pd_domain::credential::destinations::{needs_verification, verification_subject};
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{Agent, CancelReason, Incident, Status};
 use pd_domain::incident_event::IncidentEvent;
 use pd_domain::incidents::state::State;
+use pd_domain::notice::Notice;
 use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
 use pd_domain::recipient::Recipient;
@@ -73,7 +74,7 @@ pub(super) struct Needed {
 
 #[derive(Default)]
 pub(super) struct Recheck {
-    /// Those that ask for an answer first, and of them the most urgent.
+    /// Those that ask for a reply first, each part in order of importance.
     pub(super) needed: Vec<Needed>,
     pub(super) not_needed: Vec<(CancelReason, Vec<NotificationId>)>,
 }
@@ -90,11 +91,9 @@ pub(super) fn recheck(state: &State, claim: &Claim) -> Recheck {
             },
         }
     }
-    recheck.needed.sort_by_key(|needed| {
-        let incident = needed.incident.as_ref();
-        incident.map(|incident| {
-            (Reverse((needed.purpose.asks(), incident.urgency == Urgency::High)), incident.number)
-        })
+    recheck.needed.sort_by_cached_key(|needed| {
+        let is_update = matches!(needed.purpose, Purpose::StatusUpdate { .. });
+        needed.incident.as_ref().map(|incident| (!needed.purpose.asks(), state.rank(incident), is_update))
     });
     recheck
 }
@@ -108,6 +107,9 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
         item.number.and_then(|number| state.incidents.get(&number)).ok_or(CancelReason::Resolved)?;
     match (item.purpose, &incident.status) {
         (Purpose::Event(_) | Purpose::Post, _) => return Ok(Some(Arc::clone(incident))),
+        (Purpose::StatusUpdate { .. }, _) if claim.recipient.user().is_none() => {
+            return Ok(Some(Arc::clone(incident)));
+        }
         _ if mutants::is(Mutant::NoLastLook) => {}
         (Purpose::StatusUpdate { .. } | Purpose::StatusChange, _) => {}
         (_, Status::Resolved { .. }) => return Err(CancelReason::Resolved),
@@ -144,16 +146,26 @@ pub(super) fn destination(channel: Channel, address: &str) -> String {
     url.as_ref().and_then(host).unwrap_or_default()
 }
 
-pub(super) struct MessageContext<'a> {
-    pub(super) keyring: &'a Keyring,
-    pub(super) links: &'a Links,
+pub(crate) struct MessageContext<'a> {
+    pub(crate) keyring: &'a Keyring,
+    pub(crate) links: &'a Links,
 }
 
 impl MessageContext<'_> {
     /// A message that no claim names, and that nobody can answer.
-    pub(super) fn message(&self, to: Addressee, kind: MessageKind, at: Timestamp) -> Message {
+    pub(crate) fn message(&self, to: Addressee, kind: MessageKind, at: Timestamp) -> Message {
         let public_url = Arc::clone(&self.links.public_url);
-        Message { id: None, to, kind, may_repeat: false, token: None, text: None, public_url, at }
+        Message {
+            id: None,
+            to,
+            kind,
+            may_repeat: false,
+            token: None,
+            has_credential: false,
+            text: None,
+            public_url,
+            at,
+        }
     }
 }
 
@@ -173,11 +185,12 @@ pub(super) fn message(
         let grant = AnswerGrant::new(state, claim.contact.id, incidents, at);
         claim.user(state).map(|_| context.keyring.sign_answer(&grant))
     };
-    // Each part shows how its incident stands now, so one is enough.
+    // Each part shows how its incident stands now, so one is enough. A status update shows only its text.
     let mut shown = BTreeSet::new();
     let parts = needed.iter().filter_map(|Needed { incident, purpose, .. }| {
         let incident = incident.as_ref()?;
-        if !shown.insert(incident.number) && purpose.informs() {
+        let is_update = matches!(purpose, Purpose::StatusUpdate { .. });
+        if !is_update && !shown.insert(incident.number) && purpose.informs() {
             return None;
         }
         let about = about(state, incident, *purpose, claim.recipient, context, at)?;
@@ -199,7 +212,15 @@ pub(super) fn message(
         let token = if asked.is_empty() { None } else { token(asked.into_iter().collect()) };
         (MessageKind::Incidents(parts), token)
     };
-    Some(Message { id: Some(id), may_repeat: claim.may_repeat, token, ..context.message(to, kind, at) })
+    let has_credential =
+        matches!(needed.first()?.purpose, Purpose::Notice(Notice::SignInCode(_) | Notice::Invitation { .. }));
+    Some(Message {
+        id: Some(id),
+        may_repeat: claim.may_repeat,
+        token,
+        has_credential,
+        ..context.message(to, kind, at)
+    })
 }
 
 /// What a message about no incident is.
@@ -207,13 +228,13 @@ fn notice(state: &State, claim: &Claim, purpose: Purpose, keyring: &Keyring, at:
     if let Purpose::Shift(notice) = purpose {
         return MessageKind::Shift(about_shift(state, notice));
     }
-    let method = claim.user(state).and_then(|user| user.contact_method(claim.contact.id));
     let is_urgent = claim.items.iter().any(|item| item.urgency == Urgency::High);
-    let unverified = method.filter(|method| method.health.unverified);
-    MessageKind::Test {
-        code: unverified.map(|method| keyring.contact_code(method.id, &method.address.fingerprint, at)),
-        urgency: if is_urgent { Urgency::High } else { Urgency::Low },
-    }
+    let code = claim.user(state).and_then(|user| {
+        let method =
+            user.contact_method(claim.contact.id).filter(|method| needs_verification(state, user, method))?;
+        Some(keyring.contact_code(method.id, &verification_subject(state, user, method), at))
+    });
+    MessageKind::Test { code, urgency: if is_urgent { Urgency::High } else { Urgency::Low } }
 }
 
 fn about_shift(state: &State, notice: ShiftNotice) -> AboutShift {
@@ -242,7 +263,7 @@ pub(super) fn about(
     let pass = LinkGrant::new(sent_at, state.links_revoked_at, false);
     let id = id_key.encode(LongId::Incident(incident.number));
     let gone = || Arc::from("(removed)");
-    let name_of = |user| state.users.get(&user).map_or_else(gone, |user| Arc::clone(&user.name));
+    let name_of = |user| state.user_name(user).map_or_else(gone, Arc::clone);
     let entry = |event: IncidentEvent| {
         let entry = incident.log_entry(event.entry)?;
         let agent = match entry.agent {
@@ -265,6 +286,8 @@ pub(super) fn about(
         policy_name: state.policies.get(&incident.policy).map_or_else(gone, |p| Arc::clone(&p.name)),
         teams: state.teams.referrers(incident.policy).map(|team| (team.id, Arc::clone(&team.name))).collect(),
         assignees: incident.assignments.iter().map(|a| (a.user, name_of(a.user))).collect(),
+        priority: state.priority_level(incident.priority),
+        lead_name: incident.lead.map(name_of),
         entry: if let Purpose::Event(event) = purpose { entry(event) } else { None },
         purpose,
         explanation: why(state, purpose, incident, recipient.user()),

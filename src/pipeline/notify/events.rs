@@ -76,12 +76,12 @@ impl EventLoader {
                 match event {
                     Ok(Some(event)) => read.push((place, index, event)),
                     Ok(None) => {}
-                    Err(error) => tracing::warn!(%error, "message sent without the details of an event"),
+                    Err(error) => tracing::warn!(%error, "sending a notification without event details"),
                 }
             }
         };
         if within(clock, WAIT_MAX, reading).await.is_none() {
-            tracing::warn!("message sent without the details of its events: the store timed out");
+            tracing::warn!("sending a notification without event details: the store timed out");
             self.paused_until.store(millis(clock.monotonic() + PAUSE_AFTER_TIMEOUT), Ordering::Relaxed);
         }
         read.sort_by_key(|(place, ..)| *place);

@@ -33,7 +33,7 @@ impl Addressee {
     }
 
     /// The same for a notification that need not be claimed.
-    pub(super) fn of_contact(
+    pub(crate) fn of_contact(
         state: &State,
         recipient: Recipient,
         contact: &PageContact,
@@ -46,7 +46,7 @@ impl Addressee {
         let latest = user.contact_method(contact.id).filter(|method| method.channel == contact.channel);
         let (address, secret) =
             latest.map_or((&contact.address, &contact.secret), |method| (&method.address, &method.secret));
-        let address = match latest.and_then(|method| method.country_code) {
+        let address = match latest.map_or(contact.country_code, |method| method.country_code) {
             Some(code) => format!("+{code}{}", keyring.open(&user.key, address)?),
             None => keyring.open(&user.key, address)?,
         };
@@ -111,14 +111,16 @@ pub(super) fn unsubscribed(state: &State, claim: &Claim, now: Timestamp) -> Opti
         Recipient::User(_) => return None,
         Recipient::TeamChannel(id) => {
             let is_deleted = !state.team_channels.contains_key(&id);
-            return (is_all(Purpose::Post) && is_deleted).then_some("the team channel was deleted");
+            return (!is_all(Purpose::Ping) && is_deleted).then_some("the team channel was deleted");
         }
         Recipient::Subscription(id) => state.subscriber(id),
     };
     match subscription.map(Subscriber::endpoint) {
         None => Some("the subscription was deleted"),
         Some(endpoint) if is_all(Purpose::Ping) || endpoint.is_on(now) => None,
-        Some(endpoint) if endpoint.active => Some("too many messages before it were given up"),
+        Some(endpoint) if endpoint.active => {
+            Some("the subscription is paused after too many failed deliveries")
+        }
         Some(_) => Some("the subscription was disabled"),
     }
 }

@@ -173,7 +173,7 @@ impl Sender {
             let permit = self.capacity.acquire(channel, destination);
             if let Err(error) = self.claims.try_send((claim, permit)) {
                 // Only if the task has ended. The claims' deadlines settle them.
-                tracing::error!(%error, ?ids, "claimed messages cannot be sent");
+                tracing::error!(%error, ?ids, "failed to dispatch queued notifications");
             }
         }
     }
@@ -276,7 +276,7 @@ impl Task {
             Ok(Step::Known(claim, permit)) => self.begin(claim, permit),
             Err(error) => {
                 // The outcome is unknown; the claim's deadline records that in time.
-                tracing::error!(%error, "sending a message failed unexpectedly");
+                tracing::error!(%error, "unexpected failure while sending a notification");
                 None
             }
         };
@@ -320,7 +320,7 @@ impl Task {
         let retry = if claim.retry { budget.begin(now) } else { None };
         if claim.retry && retry.is_none() && !mutants::is(Mutant::RetryWithoutBudget) {
             let after = budget.wait(now) + self.deps.ids.jitter(RETRY_SPREAD);
-            let reason = Arc::from("too many messages of this channel are being tried again");
+            let reason = Arc::from("too many retries are in progress for this channel");
             return Some(ClaimResult::without_sending(
                 claim,
                 permit,
@@ -330,7 +330,7 @@ impl Task {
         let queues = match self.admit(channel, &destination) {
             Ok(queues) => queues,
             Err(after) => {
-                let reason = Arc::from("the receiver is not responding; retrying later");
+                let reason = Arc::from("the endpoint is not responding; retrying later");
                 return Some(ClaimResult::without_sending(
                     claim,
                     permit,
@@ -387,7 +387,7 @@ impl Task {
             }
             let (process, chance) = (self.deps.process, self.deps.ids.random());
             if outcomes.send(Input::Outcome { ids, process, outcome, chance }).await.is_err() {
-                tracing::warn!("the outcome of a message is lost: the stage has stopped");
+                tracing::warn!("cannot record a delivery result: the notify stage has stopped");
             }
         }
     }
@@ -431,7 +431,7 @@ impl Task {
 }
 
 fn no_provider(channel: Channel) -> AttemptOutcome {
-    let reason = Arc::from(format!("no provider for {} is configured", channel.spec().label));
+    let reason = Arc::from(format!("no provider is configured for {}", channel.spec().label));
     AttemptOutcome::Permanent { reason }
 }
 

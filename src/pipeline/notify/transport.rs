@@ -26,6 +26,8 @@ pub struct Message {
     pub may_repeat: bool,
     /// Answers name the recipient and the incidents by this; `None`: nobody can answer.
     pub token: Option<String>,
+    /// Whether the text has a code or link that signs the recipient in.
+    pub has_credential: bool,
     /// What the channel's template says instead of the built-in text.
     pub text: Option<Arc<str>>,
     /// What the URLs of this installation begin with, without a slash at the end.
@@ -59,6 +61,8 @@ pub enum MessageKind {
     /// The reader has texted STOP from another contact method.
     OptedOut,
     Notice(NoticeText),
+    /// Alerts that have no incident yet, because the database is down. It wakes the reader, who cannot reply.
+    OutagePage(NoticeText),
     /// A user tests whether messages arrive.
     Test {
         /// Confirms a new address to whoever gets it.
@@ -76,6 +80,7 @@ impl Message {
             MessageKind::Shift(_)
             | MessageKind::OptedOut
             | MessageKind::Notice(_)
+            | MessageKind::OutagePage(_)
             | MessageKind::Test { .. } => &[],
         }
     }
@@ -86,6 +91,7 @@ impl Message {
             MessageKind::Shift(_)
             | MessageKind::OptedOut
             | MessageKind::Notice(_)
+            | MessageKind::OutagePage(_)
             | MessageKind::Test { .. } => &mut [],
         }
     }
@@ -103,7 +109,10 @@ impl Message {
     /// Whether an answer only says that it has arrived: a user's test, a code, or the test page before a shift.
     pub fn is_test(&self) -> bool {
         match &self.kind {
-            MessageKind::Incidents(_) | MessageKind::OptedOut | MessageKind::Notice(_) => false,
+            MessageKind::Incidents(_)
+            | MessageKind::OptedOut
+            | MessageKind::Notice(_)
+            | MessageKind::OutagePage(_) => false,
             MessageKind::Shift(shift) => shift.kind == ShiftNoticeKind::Test,
             MessageKind::Test { .. } => true,
         }
@@ -119,6 +128,7 @@ impl Message {
         match &self.kind {
             MessageKind::Incidents(about) => about.iter().any(is_loud),
             MessageKind::Shift(_) => self.is_test(),
+            MessageKind::OutagePage(_) => true,
             MessageKind::OptedOut | MessageKind::Notice(_) => false,
             MessageKind::Test { urgency, .. } => *urgency == Urgency::High,
         }
@@ -162,6 +172,9 @@ pub struct AboutIncident {
     pub id: String,
     pub service_name: Arc<str>,
     pub policy_name: Arc<str>,
+    /// 1 for P1.
+    pub priority: Option<u8>,
+    pub lead_name: Option<Arc<str>>,
     /// Those that own its escalation policy.
     pub teams: Vec<(TeamId, Arc<str>)>,
     pub assignees: Vec<(UserId, Arc<str>)>,

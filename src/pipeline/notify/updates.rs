@@ -166,7 +166,14 @@ fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
 
 /// What messages show of an incident, besides the details of its events.
 fn look(incident: &Incident) -> impl PartialEq + '_ {
-    (&incident.status, &incident.acknowledgements, &incident.assignments, incident.urgency, &incident.title)
+    (
+        &incident.status,
+        &incident.acknowledgements,
+        &incident.assignments,
+        incident.urgency,
+        &incident.title,
+        (incident.priority, incident.lead, &incident.conference_bridge),
+    )
 }
 
 /// The messages about an incident that a provider accepted.
@@ -182,6 +189,10 @@ fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessag
             _ => return None,
         };
         let NotifyOutcome::Sent { receipt } = outcome else { return None };
+        // A status update keeps its text, so its receipt is not recorded.
+        if receipt.is_empty() {
+            return None;
+        }
         let sent =
             SentMessage { recipient, contact_method, sent_at: entry.at, incidents: vec![incident.number] };
         Some(((*channel, Arc::clone(receipt)), sent))
@@ -227,7 +238,8 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
             ..about
         })
     };
-    let about: Vec<_> = sent.incidents.iter().filter_map(about).collect();
+    let mut about: Vec<_> = sent.incidents.iter().filter_map(about).collect();
+    about.sort_by_cached_key(|about| state.rank(&about.incident));
     if about.is_empty() {
         return None;
     }

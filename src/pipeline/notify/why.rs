@@ -24,29 +24,59 @@ pub(super) fn why(
     let with = |text: &str| if text.is_empty() { String::new() } else { format!(": {text}") };
     Some(match purpose {
         Purpose::Escalated | Purpose::Reminder if urgency_was_raised(incident) => {
-            "its urgency was raised: an event was worse than all before".to_owned()
+            "a more severe event raised the urgency".to_owned()
+        }
+        Purpose::Triggered | Purpose::Reassigned if incident.is_manual_page && !was_reassigned(incident) => {
+            let attempt = match incident.escalation.attempts {
+                attempts @ 2.. => format!(" (attempt {attempts})"),
+                _ => String::new(),
+            };
+            format!("{} is paging you{attempt}", agent_name(state, incident.timeline.first()?.agent))
+        }
+        Purpose::Escalated if incident.is_manual_page => {
+            let requester = agent_name(state, incident.timeline.first()?.agent);
+            format!("{requester} sent this page, {}", on_call(state, incident, user?)?)
         }
         Purpose::Triggered | Purpose::Escalated => on_call(state, incident, user?)?,
         Purpose::Event(_) | Purpose::Ping | Purpose::Shift(_) | Purpose::OptedOut | Purpose::Notice(_) => {
             return None;
         }
+        Purpose::Post
+            if incident.status == Status::Triggered
+                && latest_escalation(incident) == Some(EscalateReason::Reopened) =>
+        {
+            format!("reopened{}", with(&awaited(state, incident).unwrap_or_default()))
+        }
         Purpose::StatusChange | Purpose::Post => {
             status(state, incident).or_else(|| awaited(state, incident))?
         }
-        Purpose::Unacknowledged => "it is not acknowledged any more".to_owned(),
-        Purpose::Reassigned => "it was given to you".to_owned(),
-        Purpose::Reopened => "it had been resolved, and triggered again".to_owned(),
-        Purpose::Reminder => "it is acknowledged, and still open".to_owned(),
+        Purpose::Unacknowledged => "the incident is no longer acknowledged".to_owned(),
+        Purpose::Reassigned => "the incident was assigned to you".to_owned(),
+        Purpose::Reopened => "the incident triggered again after being resolved".to_owned(),
+        Purpose::Reminder => "the incident is acknowledged but still open".to_owned(),
         Purpose::Responder => {
             let asked = incident.responders.iter().find(|known| Some(known.user) == user)?;
-            format!("{} asks for your help{}", agent_name(state, asked.requested_by), with(&asked.message))
+            format!("{} requested your help{}", agent_name(state, asked.requested_by), with(&asked.message))
         }
         Purpose::StatusUpdate { entry } => {
             let entry = incident.log_entry(entry)?;
             let LogEntryKind::StatusUpdated { subject, message, .. } = &entry.what else { return None };
-            format!("update by {}{}: {message}", agent_name(state, entry.agent), with(subject))
+            format!("update from {}{}: {message}", agent_name(state, entry.agent), with(subject))
         }
     })
+}
+
+/// Why the incident came to its current level.
+pub(super) fn latest_escalation(incident: &Incident) -> Option<EscalateReason> {
+    incident.timeline.iter().rev().find_map(|entry| match entry.what {
+        LogEntryKind::Escalated { reason, .. } => Some(reason),
+        _ => None,
+    })
+}
+
+/// Whether anyone has chosen other assignees since the incident was opened.
+fn was_reassigned(incident: &Incident) -> bool {
+    incident.assignments.iter().any(|assignment| assignment.at > incident.created_at)
 }
 
 /// Why the escalation came to this user.
@@ -64,7 +94,7 @@ fn on_call(state: &State, incident: &Incident, user: UserId) -> Option<String> {
     })?;
     let before = match reason {
         EscalateReason::Timeout => "nobody acknowledged it in time, and ".to_owned(),
-        EscalateReason::NobodyReached => "nobody else was reached, and ".to_owned(),
+        EscalateReason::NobodyReached => "nobody else could be reached, and ".to_owned(),
         EscalateReason::Requested if entry.agent.user().is_some() => {
             let note = escalation_note(incident, entry).map(|note| format!(" (\"{note}\")"));
             format!("{} escalated it{}, and ", agent_name(state, entry.agent), note.unwrap_or_default())
@@ -77,8 +107,8 @@ fn on_call(state: &State, incident: &Incident, user: UserId) -> Option<String> {
     };
     Some(match on_call {
         _ if level == 0 => "nobody else could be reached".to_owned(),
-        Some(schedule) => format!("{before}you are on call by schedule {}, level {level}", schedule.name),
-        None => format!("{before}you are level {level} of its escalation policy"),
+        Some(schedule) => format!("{before}you are on call for level {level} ({})", schedule.name),
+        None => format!("{before}you are on level {level} of the escalation policy"),
     })
 }
 
@@ -108,9 +138,9 @@ fn urgency_was_raised(incident: &Incident) -> bool {
     !latest().take_while(|entry| entry.at > raised.at).any(told)
 }
 
-fn agent_name(state: &State, agent: Agent) -> Arc<str> {
+pub(super) fn agent_name(state: &State, agent: Agent) -> Arc<str> {
     match agent {
-        Agent::User(id) => state.users.get(&id).map_or_else(|| "(removed)".into(), |user| user.name.clone()),
+        Agent::User(id) => state.user_name(id).map_or_else(|| "(removed)".into(), Arc::clone),
         Agent::Integration(_) | Agent::Service(_) | Agent::Account => "the account".into(),
     }
 }
@@ -125,13 +155,18 @@ pub(super) fn status(state: &State, incident: &Incident) -> Option<String> {
             (!names.is_empty()).then(|| format!("acknowledged by {}", names.join(", ")))
         }
         Status::Resolved { reason, .. } => Some(match reason {
-            ResolveReason::Requested => format!("resolved by {}", name(incident.status_changed_by)?),
-            ResolveReason::AlertsResolved | ResolveReason::ResolvedEarlier => {
-                "resolved by its monitoring".to_owned()
+            ResolveReason::Requested => {
+                let note = incident
+                    .resolution_note()
+                    .map(|note| format!(": {}", ellipsis(&one_line(note), NOTE_CHARS_MAX)));
+                format!("resolved by {}{}", name(incident.status_changed_by)?, note.unwrap_or_default())
             }
-            ResolveReason::AutoResolveTimeout => "resolved by the time-out of its service".to_owned(),
+            ResolveReason::AlertsResolved | ResolveReason::ResolvedEarlier => {
+                "resolved by the alert source".to_owned()
+            }
+            ResolveReason::AutoResolveTimeout => "auto-resolved after the service's timeout".to_owned(),
             ResolveReason::Merged { into } => format!("merged into #{into}"),
-            ResolveReason::HeartbeatReturned => "resolved: the heartbeat has returned".to_owned(),
+            ResolveReason::HeartbeatReturned => "resolved: the heartbeat recovered".to_owned(),
         }),
     }
 }
@@ -177,7 +212,7 @@ mod tests {
             }
             assert_eq!(
                 why(&State::default(), Purpose::Escalated, &incident, Some(bob)).unwrap(),
-                format!("(removed) escalated it{expected}, and you are level 2 of its escalation policy")
+                format!("(removed) escalated it{expected}, and you are on level 2 of the escalation policy")
             );
         }
     }

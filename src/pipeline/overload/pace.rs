@@ -46,14 +46,16 @@ pub(crate) fn delay_reason(foreground: &Foreground, waited: Duration) -> Option<
         return None;
     }
     if foreground.failing {
-        return Some("appends to the store are failing".to_owned());
+        return Some("writes to the store are failing".to_owned());
     }
     if foreground.pressure == Pressure::Overloaded {
         return Some("the process is overloaded".to_owned());
     }
     let slow = foreground.slowness() >= f64::from(SLOW_FACTOR);
     let (recent, usual) = (foreground.recent.unwrap_or_default(), foreground.usual.unwrap_or_default());
-    slow.then(|| format!("an append takes {} ms, usually {} ms", recent.as_millis(), usual.as_millis()))
+    slow.then(|| {
+        format!("store write latency is {} ms (normally {} ms)", recent.as_millis(), usual.as_millis())
+    })
 }
 
 /// How long the store rests after a step: a multiple of the time that it took, higher while appends are slower than
@@ -83,7 +85,7 @@ mod tests {
             ("as usual", appends(10, 10), 1000, None),
             ("a fast store that varies", appends(40, 1), 1000, None),
             ("slower", appends(200, 100), 2000, None),
-            ("much slower", appends(400, 100), 4000, Some("an append takes 400 ms, usually 100 ms")),
+            ("much slower", appends(400, 100), 4000, Some("store write latency is 400 ms (normally 100 ms)")),
             ("busy", Foreground { pressure: Pressure::Busy, ..appends(10, 10) }, 4000, None),
             (
                 "overloaded",
@@ -95,7 +97,7 @@ mod tests {
                 "failing",
                 Foreground { failing: true, ..Foreground::default() },
                 1000,
-                Some("appends to the store are failing"),
+                Some("writes to the store are failing"),
             ),
         ] {
             assert_eq!(rest(&foreground, ms(100), ms(60_000)), ms(rests), "{name}");

@@ -60,7 +60,7 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
             match self.raw_events.event(address).await? {
                 Some(event) => events.push(room.fit(event)),
                 None => {
-                    tracing::warn!(%address, number = %incident.number, "event to be archived is missing")
+                    tracing::warn!(%address, number = %incident.number, "cannot archive an event: event not found")
                 }
             }
         }
@@ -68,8 +68,7 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
         let service_name =
             service.map_or_else(|| Arc::from(incident.service.to_string()), |service| service.name.clone());
         let users = referenced_users(incident);
-        let users =
-            users.into_iter().filter_map(|id| Some((id, state.users.get(&id)?.name.clone()))).collect();
+        let users = users.into_iter().filter_map(|id| Some((id, state.user_name(id)?.clone()))).collect();
         Ok(ClosedIncident { incident: incident.clone(), service_name, users, events })
     }
 
@@ -141,7 +140,7 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Job for Archiving<I, N> {
                 try_join_all(batches.iter().map(|batch| self.put(&state, batch, pace.clone()))).await?;
                 for incident in batches.into_iter().flatten() {
                     if !self.report_archived(incident)? {
-                        pace.waits_for("the incidents stage, which is behind");
+                        pace.waits_for("the incidents stage to catch up");
                         return Ok(());
                     }
                 }

@@ -102,7 +102,7 @@ impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
         for address in addresses {
             match door::event_in_entry(&entry, address) {
                 Some(event) => events.push(event),
-                None => tracing::warn!(%address, "an event that the state refers to cannot be read"),
+                None => tracing::warn!(%address, "cannot read a referenced event"),
             }
         }
         Ok(self.deps.archive.put_events(events).await?)
@@ -165,7 +165,7 @@ impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
             for log in logs.iter().filter(|_| silent) {
                 pace.step(async {
                     if !self.journal().extent(log).await?.closed {
-                        tracing::info!(%log, process = %known.process, "closing an unused door");
+                        tracing::info!(%log, process = %known.process, "closing an unused ingest journal");
                         self.journal().close(log).await?;
                     }
                     Ok(())

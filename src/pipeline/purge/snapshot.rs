@@ -48,7 +48,7 @@ pub(super) async fn take<S: Stage>(
     pace.step(async { Ok(journal.seal_snapshot(log, snapshot.clone()).await?) }).await?;
     if !is_intact(journal, log, &snapshot, pace).await? {
         let at = snapshot.at;
-        return Err(Error::Failed(format!("the snapshot of {log} at {at} does not hold what was written")));
+        return Err(Error::Failed(format!("the snapshot of {log} at {at} does not match what was written")));
     }
     Ok(snapshot)
 }

@@ -65,7 +65,7 @@ impl<S: Stage> StageJournal<S> {
             if !self.read.contains_key(&snapshot.at) {
                 let is_whole = snapshot::is_intact(&*self.journal, &self.log, snapshot, pace).await?;
                 if !is_whole {
-                    tracing::error!(log = %self.log, at = %snapshot.at, "snapshot is damaged and ignored");
+                    tracing::error!(log = %self.log, at = %snapshot.at, "ignoring a corrupt snapshot");
                 }
                 self.read.insert(snapshot.at, is_whole);
             }
@@ -197,7 +197,7 @@ impl<S: Stage> Job for StageJournal<S> {
         Box::pin(async move {
             let sealed = pace.step(async { Ok(self.journal.snapshots(&self.log).await?) }).await?;
             if self.stage.status.borrow().stopped {
-                pace.waits_for("its stage, which has stopped");
+                pace.waits_for("a stopped processing stage to be restarted");
                 return Ok(());
             }
             self.compare(&sealed, pace).await?;

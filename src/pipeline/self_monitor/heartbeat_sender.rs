@@ -40,7 +40,7 @@ impl HeartbeatSender {
             let began = clock.monotonic();
             let sent = within(&**clock, TIMEOUT, host.send_heartbeat()).await;
             let failure =
-                sent.unwrap_or_else(|| Err(format!("no answer within {} s", TIMEOUT.as_secs()))).err();
+                sent.unwrap_or_else(|| Err(format!("no response within {} s", TIMEOUT.as_secs()))).err();
             let (took, now) = (clock.monotonic().saturating_sub(began), clock.now());
             reporter.modify(|status| {
                 status.steps += 1;

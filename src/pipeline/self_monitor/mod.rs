@@ -132,20 +132,29 @@ impl SelfMonitor {
                 let alert = outage_detector::loss_alert(&self.settings.node, loss, self.clock.now());
                 return self.send_outage_alert(&alert).await;
             }
-            let problem = seen.failing.as_deref().or(seen.permanent_problem.as_deref());
+            let problem = seen
+                .failing
+                .as_deref()
+                .or(seen.permanent_problem.as_deref())
+                .or(seen.delivery_problem.as_deref());
             if let Some(lasted) = blind.update(self.clock.monotonic(), problem.is_some()) {
                 let reason = problem.unwrap_or_default();
                 self.send_outage_alert(&outage_detector::outage_alert(
                     &self.settings.node,
                     reason,
                     lasted,
+                    seen.can_buffer && seen.failing.is_some(),
                     self.clock.now(),
                 ))
                 .await;
             }
             if blind.take_recovery(self.clock.monotonic(), seen.not_ready.is_none()) {
-                self.send_outage_alert(&outage_detector::all_clear(&self.settings.node, self.clock.now()))
-                    .await;
+                self.send_outage_alert(&outage_detector::all_clear(
+                    &self.settings.node,
+                    seen.can_buffer,
+                    self.clock.now(),
+                ))
+                .await;
             }
             self.clock.sleep(EVERY).await;
         }

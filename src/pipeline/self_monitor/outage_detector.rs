@@ -70,37 +70,51 @@ impl OutageDetector {
     }
 }
 
-pub(crate) fn outage_alert(node: &str, reason: &str, lasted: Duration, at: Timestamp) -> OutageAlert {
+pub(crate) fn outage_alert(
+    node: &str,
+    reason: &str,
+    lasted: Duration,
+    is_buffering: bool,
+    at: Timestamp,
+) -> OutageAlert {
+    let impact = if is_buffering {
+        "This server is buffering new events on its own disk and sending outage pages for them, but nobody can \
+         acknowledge and existing incidents do not escalate, so investigate now."
+    } else {
+        "Events sent to this server may be delayed or rejected. Events that it already accepted are safe. \
+         It will not page anyone until the problem is fixed, so investigate now."
+    };
+    let failure = if is_buffering { "reach its database" } else { "page" };
     let seconds = lasted.as_secs();
     let text = format!(
-        "pd is blind on {node}: for {seconds} s it has not been able to page.\n\
+        "pd on {node} has been unable to {failure} for {seconds} s.\n\
          \n\
-         The reason: {reason}\n\
+         Reason: {reason}\n\
          \n\
-         Events that are sent to this process may be delayed or rejected. What it had accepted before is safe. \
-         While this lasts, this process pages nobody: check it now.\n\
+         {impact}\n\
          \n\
          Run `pd status` against it for details.\n\
          \n\
-         The process itself sends this message, outside of all incidents, to the contact in its configuration. Each \
-         process that is blind sends one, after a random delay: several such messages are about several processes. It \
-         is not repeated while this lasts.\n"
+         The server sent this message directly to its [watch] contact; no incident was opened. Each \
+         affected server sends one message after a random delay, so multiple messages mean multiple servers. \
+         This message will not be repeated during the outage.\n"
     );
     OutageAlert {
         event: "pd.blind",
-        subject: format!("pd is blind on {node}"),
+        subject: format!("pd on {node} cannot {failure}"),
         text,
         node: node.to_owned(),
         at,
     }
 }
 
-pub(crate) fn all_clear(node: &str, at: Timestamp) -> OutageAlert {
-    let text = format!(
-        "pd on {node} is accepting events and paging again.\n\
-         \n\
-         Check alert sources that do not retry: events that were rejected during the outage were not stored.\n"
-    );
+pub(crate) fn all_clear(node: &str, has_buffer: bool, at: Timestamp) -> OutageAlert {
+    let advice = if has_buffer {
+        "It replays any events that it buffered. Run `pd report slo` to check whether it rejected any."
+    } else {
+        "Check alert sources that do not retry: events that were rejected during the outage were not stored."
+    };
+    let text = format!("pd on {node} is accepting events and paging again.\n\n{advice}\n");
     OutageAlert {
         event: "pd.recovered",
         subject: format!("pd has recovered on {node}"),
@@ -114,16 +128,16 @@ pub(crate) fn loss_alert(node: &str, loss: &str, at: Timestamp) -> OutageAlert {
     let text = format!(
         "pd has stopped on {node}: {loss}.\n\
          \n\
-         Until then nobody is paged, and senders get an error. What pd had accepted just before the database's failover \
-         or restore may be gone.\n\
+         Until this is fixed, nobody is paged and alert sources get errors. Data accepted just before the \
+         database failover or restore may have been lost.\n\
          \n\
-         If a server with the missing data still exists, make that the primary first.\n\
+         If a database server that has the missing data still exists, promote it to primary first.\n\
          \n\
-         Each process sends this message once, outside of all incidents, to the contact in its configuration.\n"
+         Each server sends this message once, directly to its [watch] contact; no incident was opened.\n"
     );
     OutageAlert {
         event: "pd.blind",
-        subject: format!("pd has stopped on {node}: its database has lost entries"),
+        subject: format!("pd has stopped on {node}: its database has lost data"),
         text,
         node: node.to_owned(),
         at,
@@ -166,9 +180,9 @@ mod tests {
 
     #[test]
     fn it_says_who_why_and_that_there_may_be_several() {
-        let call = outage_alert("pd-1", "the disk is read-only", secs(125), Timestamp::from_millis(0));
-        assert_eq!(call.subject, "pd is blind on pd-1");
-        for part in ["for 125 s", "the disk is read-only", "random delay", "several processes"] {
+        let call = outage_alert("pd-1", "the disk is read-only", secs(125), false, Timestamp::from_millis(0));
+        assert_eq!(call.subject, "pd on pd-1 cannot page");
+        for part in ["for 125 s", "the disk is read-only", "random delay", "multiple servers"] {
             assert!(call.text.contains(part), "{part}: {}", call.text);
         }
     }

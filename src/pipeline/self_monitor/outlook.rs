@@ -58,6 +58,8 @@ pub struct Backups {
     pub latest_at: Option<Timestamp>,
     /// When this process began to try the one that is due.
     pub tried_since: Option<Timestamp>,
+    /// Free space in the backup directory, in bytes.
+    pub disk_free: Option<u64>,
     pub failure: Option<String>,
 }
 
@@ -88,9 +90,7 @@ impl Disk {
     fn condition(self, node: &str) -> Condition {
         let (free, reserve) = (self.free >> 20, self.reserve >> 20);
         let summary = |when: &str| {
-            format!(
-                "the disk of {node} {when}: {free} MiB are free, and below {reserve} MiB events are refused"
-            )
+            format!("disk on {node} {when}: {free} MiB free; events are rejected below {reserve} MiB")
         };
         let Some(left) = self.free.checked_sub(self.reserve) else {
             return Condition::Problem(Severity::Critical, summary("is full"));
@@ -113,17 +113,17 @@ impl Certificate {
         let (name, failure) = (&self.name, self.failure.as_ref().map(|reason| format!(": {reason}")));
         let Some(Span { start, end }) = self.validity else {
             return failure
-                .map(|reason| (Severity::Critical, format!("there is no certificate for {name}{reason}")));
+                .map(|reason| (Severity::Critical, format!("no TLS certificate for {name}{reason}")));
         };
         let (left, notice) = (end.since(now), CERTIFICATE_NOTICE.min(end.since(start) / 4));
         let (severity, what) = match left {
             _ if now < start => (Severity::Critical, format!("is not valid before {}", start.to_iso())),
-            Duration::ZERO => (Severity::Critical, format!("has ended at {}", end.to_iso())),
-            left if left < notice / 7 => (Severity::Critical, format!("ends at {}", end.to_iso())),
-            left if left < notice => (Severity::Warning, format!("ends at {}", end.to_iso())),
+            Duration::ZERO => (Severity::Critical, format!("expired at {}", end.to_iso())),
+            left if left < notice / 7 => (Severity::Critical, format!("expires at {}", end.to_iso())),
+            left if left < notice => (Severity::Warning, format!("expires at {}", end.to_iso())),
             _ => return None,
         };
-        Some((severity, format!("the certificate {name} {what}{}", failure.unwrap_or_default())))
+        Some((severity, format!("TLS certificate {name} {what}{}", failure.unwrap_or_default())))
     }
 }
 
@@ -132,12 +132,12 @@ impl Backups {
         let what = match (&self.failure, self.tried_since) {
             (Some(reason), _) => format!("failed: {reason}"),
             (None, Some(since)) if now.since(since) >= BACKUP_LATE_AFTER => {
-                format!("is late: it has been running since {}", since.to_iso())
+                format!("is overdue: it has been running since {}", since.to_iso())
             }
             (None, Some(_)) => return Condition::Marginal,
             (None, None) => return Condition::Good,
         };
-        Condition::Problem(Severity::Warning, format!("the backup of {node} {what}"))
+        Condition::Problem(Severity::Warning, format!("backup on {node} {what}"))
     }
 }
 
@@ -191,11 +191,11 @@ mod tests {
         for (total, free, lost_per_hour, expected) in [
             (400, 400, 0, "Good"),
             (400, 295, 0, "Marginal"),
-            (400, 280, 0, "Warning the disk of a is nearly full: 280 MiB"),
-            (400, 70, 0, "Critical the disk of a is full: 70 MiB"),
+            (400, 280, 0, "Warning disk on a is nearly full: 280 MiB"),
+            (400, 70, 0, "Critical disk on a is full: 70 MiB"),
             (250_000, 5_000, 0, "Good"),
-            (250_000, 1_200, 0, "Warning the disk of a is nearly full"),
-            (250_000, 20_256, 2_000, "Warning the disk of a will be full within 11 h"),
+            (250_000, 1_200, 0, "Warning disk on a is nearly full"),
+            (250_000, 20_256, 2_000, "Warning disk on a will be full within 11 h"),
             (250_000, 20_256, 500, "Marginal"),
             (250_000, 20_256, 100, "Good"),
         ] {
@@ -252,7 +252,7 @@ mod tests {
         assert_eq!(none(None).problem(day(0)), None);
         assert_eq!(
             none(Some("refused")).problem(day(0)).map(|(_, text)| text).as_deref(),
-            Some("there is no certificate for a: refused")
+            Some("no TLS certificate for a: refused")
         );
     }
 
@@ -262,7 +262,7 @@ mod tests {
         assert_eq!(running.condition("a", day(1).plus(HOUR)), Condition::Marginal);
         assert!(
             word(&running.condition("a", day(1).plus(2 * HOUR)))
-                .starts_with("Warning the backup of a is late")
+                .starts_with("Warning backup on a is overdue")
         );
     }
 

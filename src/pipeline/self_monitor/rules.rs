@@ -60,10 +60,14 @@ pub struct HealthSample {
     pub disabled_subscribers: Vec<String>,
     /// Why nothing can be stored at present; `None`: it can, as far as is known.
     pub failing: Option<String>,
+    /// Whether the outage buffer takes events while the store fails.
+    pub can_buffer: bool,
     /// Why the server cannot page, as `/health` reports it.
     pub not_ready: Option<String>,
     /// The same, if only an operator can fix it.
     pub permanent_problem: Option<String>,
+    /// Why no notification is delivered on any channel.
+    pub delivery_problem: Option<String>,
     /// Each other server, and how long it has been down.
     pub peers: Vec<(String, Option<Duration>)>,
     /// How it is known that the store has lost entries, and what to do.
@@ -212,24 +216,25 @@ impl ProblemTracker {
             readings.push(self.provider(now, *channel, *taken, *failed));
         }
         readings.extend(seen.relays.iter().map(|(relay, problem)| {
-            let summary =
-                problem.as_ref().map(|problem| format!("a mail relay rejects mail from pd: {problem}"));
+            let summary = problem
+                .as_ref()
+                .map(|problem| format!("an SMTP relay is rejecting email from pd: {problem}"));
             (format!("pd/relay/{relay}"), condition(summary, true))
         }));
         readings.extend(seen.blocked_providers.iter().map(|(provider, problem)| {
             let summary =
-                problem.as_ref().map(|problem| format!("{provider} does not send messages: {problem}"));
+                problem.as_ref().map(|problem| format!("{provider} cannot send notifications: {problem}"));
             (format!("pd/blocked/{provider}"), condition(summary, true))
         }));
         let disabled = &seen.disabled_subscribers;
         let summary = (!disabled.is_empty()).then(|| {
-            format!("too many events were refused, so none are sent for a day: {}", disabled.join(", "))
+            format!("event delivery is paused for a day after too many failures: {}", disabled.join(", "))
         });
         readings.push(("pd/subscribers".into(), condition(summary, true)));
         if let Some(margin) = seen.store.margin {
             let summary = match margin {
-                0 => "the store works, but will fail if one more of its nodes does".to_owned(),
-                more => format!("only {more} more of the store's nodes may fail"),
+                0 => "the store is up, but one more node failure will take it down".to_owned(),
+                more => format!("the store is degraded; further node failures it can tolerate: {more}"),
             };
             readings.push((
                 "pd/store-margin".into(),
@@ -243,7 +248,7 @@ impl ProblemTracker {
         let node = &self.node;
         readings.extend(self.peers.conditions(now, node, seen));
         if let Some(skew) = seen.store.skew.max(seen.outlook.clock_error) {
-            let summary = format!("the clock of {node} is {:.1} s off", skew.as_secs_f64());
+            let summary = format!("the clock on {node} is off by {:.1} s", skew.as_secs_f64());
             let state = condition((skew >= bounds.clock).then_some(summary), skew < bounds.clock / 2);
             readings.push((format!("pd/clock/{node}"), state));
         }
@@ -260,9 +265,11 @@ impl ProblemTracker {
         let bad = failed >= bound && failed > taken && provider.streak == 0;
         let name = channel.spec().label.to_lowercase();
         let summary =
-            format!("{name} does not get through: {failed} failures and {taken} successes in 5 minutes");
+            format!("{name} delivery is failing: {failed} failures and {taken} successes in 5 minutes");
         let is_solved = failed * 2 < bound || provider.streak >= RECOVERY_SUCCESSES;
-        (format!("pd/provider/{name}"), condition(bad.then_some(summary), is_solved))
+        // Incidents that an earlier release opened have this key.
+        let key = if channel == Channel::Email { "e-mail" } else { &name };
+        (format!("pd/provider/{key}"), condition(bad.then_some(summary), is_solved))
     }
 }
 
@@ -302,7 +309,7 @@ impl Provider {
 }
 
 fn overdue_stage(stage: &str, age: Duration, bound: Duration) -> Reading {
-    let summary = format!("the stage {stage} is {} s behind", age.as_secs());
+    let summary = format!("the {stage} stage is {} s behind", age.as_secs());
     (format!("pd/late/{stage}"), condition((age >= bound).then_some(summary), age < bound / 2))
 }
 

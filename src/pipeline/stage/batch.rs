@@ -77,7 +77,10 @@ impl<S: Stage> Loop<S> {
         let body = Body { cursors, dropped, facts };
         let bytes = body.encode();
         if bytes.len() > ENTRY_BYTES_MAX {
-            let reason = format!("the entry would have {} bytes, more than {ENTRY_BYTES_MAX}", bytes.len());
+            let reason = format!(
+                "the entry would be {} bytes, which exceeds the limit of {ENTRY_BYTES_MAX}",
+                bytes.len()
+            );
             self.split_or_quarantine(&batch, own, &Arc::from(reason));
             return Ok(BatchResult::Progress);
         }
@@ -119,8 +122,8 @@ impl<S: Stage> Loop<S> {
         match decided {
             Ok(decided) => Some(decided),
             Err(panic) => {
-                let reason: Arc<str> = Arc::from(format!("the rules failed: {}", panic_text(&*panic)));
-                tracing::error!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "a batch cannot be decided");
+                let reason: Arc<str> = Arc::from(format!("processing panicked: {}", panic_text(&*panic)));
+                tracing::error!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "cannot process a batch");
                 self.split_or_quarantine(batch, own, &reason);
                 None
             }
@@ -158,13 +161,13 @@ impl<S: Stage> Loop<S> {
                 self.poison.quarantine(place, reason);
             }
             None if own == 0 => {
-                tracing::error!(%reason, "the rules fail without any input; retrying");
+                tracing::error!(%reason, "processing failed on an empty batch; retrying");
                 self.status.send_modify(|status| status.blocked = Some(reason.to_string()));
                 self.stuck = true;
             }
             None => {
                 self.status.send_modify(|status| status.poisoned += 1);
-                tracing::error!(%reason, "local input dropped");
+                tracing::error!(%reason, "dropped an internal input that could not be processed");
                 self.local_inputs.drain(..own);
             }
         }

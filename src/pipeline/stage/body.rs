@@ -90,7 +90,8 @@ fn check_format(log: &JournalName, seq: Seq, entry: &Entry) -> Result<(), Error>
     if entry.format == FORMAT {
         return Ok(());
     }
-    let reason = format!("its format is {}, and this release reads {FORMAT}", entry.format);
+    let reason =
+        format!("the entry has format version {}, but this release supports version {FORMAT}", entry.format);
     Err(Error::Unreadable { log: log.clone(), seq, reason })
 }
 

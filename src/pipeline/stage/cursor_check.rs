@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join;
 use pd_base::mutants::{self, Mutant};
 use pd_store::journal::{self, FailureKind, JournalName, JournalStore, ReadResult, Seq};
 
@@ -39,14 +40,13 @@ async fn compare_cursor(
     Ok(match journal.read(log, Seq(before), 1).await? {
         ReadResult::Run { entries, .. } => match entries.first() {
             Some(entry) if entry.id == cursor.previous => CursorCheck::Matches,
-            Some(entry) => CursorCheck::Differs(format!("it is {}", entry.id)),
+            Some(entry) => CursorCheck::Differs(format!("found entry {}", entry.id)),
             // A read may miss an entry that exists: it was seen once.
             None if !mutants::is(Mutant::GapIsLoss) && journal.extent(log).await?.next >= cursor.next => {
-                let reason =
-                    format!("the entry before {} of the journal {log} is not visible yet", cursor.next);
+                let reason = format!("the entry before {} in journal {log} is not visible yet", cursor.next);
                 return Err(journal::Error::Unavailable { reason, kind: FailureKind::NotDone });
             }
-            None => CursorCheck::Differs("the journal ends before it".to_owned()),
+            None => CursorCheck::Differs("the journal ends before that entry".to_owned()),
         },
         ReadResult::Truncated { first } => CursorCheck::Truncated { first },
     })
@@ -60,7 +60,7 @@ pub(super) async fn check_cursor(
 ) -> Result<(), Error> {
     let found = match compare_cursor(journal, log, cursor).await? {
         CursorCheck::Matches => return Ok(()),
-        CursorCheck::Truncated { first } => format!("everything below {first} is gone"),
+        CursorCheck::Truncated { first } => format!("all entries before {first} are gone"),
         CursorCheck::Differs(found) => found,
     };
     Err(cursor_mismatch(log, cursor, found))
@@ -68,6 +68,15 @@ pub(super) async fn check_cursor(
 
 fn cursor_mismatch(log: &JournalName, cursor: &Cursor, found: String) -> Error {
     Error::CursorMismatch { log: log.clone(), next: cursor.next, expected: cursor.previous, found }
+}
+
+/// When a read checks that it continues the replica, unless that was checked recently.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verify {
+    /// Only if it found entries, so that idle polling needs one read.
+    AfterRead,
+    /// Concurrently, so that a waiting request needs one round trip.
+    DuringRead,
 }
 
 /// Whether a process may append after its replica.
@@ -92,10 +101,10 @@ impl<S: Stage> Loop<S> {
                 break;
             }
             let asked_at = self.env.clock.monotonic();
-            match self.compare_replica().await? {
+            match compare_replica(&*self.store, &self.journal, &self.replica.cursor()).await? {
                 CursorCheck::Matches => self.verified_at = asked_at,
                 CursorCheck::Truncated { first } if self.is_at_the_end().await => {
-                    let found = format!("everything below {first} is gone, and nothing follows");
+                    let found = format!("all entries before {first} were removed, and the journal is empty");
                     return Err(cursor_mismatch(&self.journal, &self.replica.cursor(), found));
                 }
                 CursorCheck::Truncated { .. } => return Ok(AppendCheck::Behind),
@@ -109,32 +118,54 @@ impl<S: Stage> Loop<S> {
 
     /// Reads new entries, and checks that they belong to the same journal. A store may have been restored to an older
     /// copy and have grown beyond this replica again; a check after the read shows that.
-    pub(super) async fn read_verified(&mut self) -> Result<NewEntries<S>, Error> {
+    pub(super) async fn read_verified(&mut self, verify: Verify) -> Result<NewEntries<S>, Error> {
         let asked_at = self.env.clock.monotonic();
-        let news = self.replica.read_new(&*self.store, &self.journal).await?;
+        let needs_check = !self.is_verified();
+        let (store, journal, cursor) = (&*self.store, &self.journal, self.replica.cursor());
+        let early_check = async {
+            if needs_check && verify == Verify::DuringRead {
+                return Some(compare_replica(store, journal, &cursor).await);
+            }
+            None
+        };
+        let read = async {
+            match verify {
+                Verify::AfterRead => self.replica.read_new(store, journal).await,
+                Verify::DuringRead => self.replica.read_new_urgently(store, journal).await,
+            }
+        };
+        let (news, early_check) = join(read, early_check).await;
+        let news = news?;
         let NewEntries::Entries(entries) = &news else { return Ok(news) };
-        if entries.is_empty() || self.ownership.is_alone() {
+        if entries.is_empty() {
+            if let Some(Ok(CursorCheck::Matches)) = early_check {
+                self.verified_at = asked_at;
+            }
             return Ok(news);
         }
-        if asked_at.saturating_sub(self.verified_at) >= CHECK_VALID_FOR {
-            match self.compare_replica().await? {
+        if needs_check {
+            let check = match early_check {
+                Some(check) => check?,
+                None => compare_replica(store, journal, &cursor).await?,
+            };
+            match check {
                 CursorCheck::Matches => {}
-                CursorCheck::Truncated { .. } => {
-                    return self.replica.reload(&*self.store, &self.journal).await;
-                }
-                CursorCheck::Differs(found) => {
-                    return Err(cursor_mismatch(&self.journal, &self.replica.cursor(), found));
-                }
+                CursorCheck::Truncated { .. } => return self.replica.reload(store, journal).await,
+                CursorCheck::Differs(found) => return Err(cursor_mismatch(journal, &cursor, found)),
             }
         }
         self.verified_at = asked_at;
         Ok(news)
     }
+}
 
-    async fn compare_replica(&mut self) -> Result<CursorCheck, Error> {
-        if mutants::is(Mutant::GroundTakenForGranted) {
-            return Ok(CursorCheck::Matches);
-        }
-        Ok(compare_cursor(&*self.store, &self.journal, &self.replica.cursor()).await?)
+async fn compare_replica(
+    store: &dyn JournalStore,
+    journal: &JournalName,
+    cursor: &Cursor,
+) -> Result<CursorCheck, Error> {
+    if mutants::is(Mutant::GroundTakenForGranted) {
+        return Ok(CursorCheck::Matches);
     }
+    Ok(compare_cursor(store, journal, cursor).await?)
 }

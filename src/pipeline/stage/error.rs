@@ -10,25 +10,26 @@ pub enum Error {
     #[error(transparent)]
     Store(#[from] journal::Error),
     /// A newer release wrote this entry.
-    #[error("cannot read entry {seq} of the journal {log}: {reason}. Was it written by a newer release?")]
+    #[error("cannot read entry {seq} of journal {log}: {reason}. Was it written by a newer release?")]
     Unreadable { log: JournalName, seq: Seq, reason: String },
     /// The rules fail on what another process appended.
     #[error(
-        "this release cannot apply entry {seq} of the journal {log}: {reason}. If other processes continue, restart \
-         this one with the release that they run"
+        "this release cannot apply entry {seq} of journal {log}: {reason}. If other processes are still \
+         running, restart this one on the same release as them"
     )]
     RulesFailed { log: JournalName, seq: Seq, reason: String },
     /// Two processes have computed different states from the same entries.
     #[error(
-        "the state of {log} at entry {at} differs from the snapshot of another process, so this process has stopped. If \
-         others continue, restart this one: it loads the snapshot. If only the process that took the snapshot continues, \
-         that one is wrong: stop it, remove the snapshot, and restart the others"
+        "the state of {log} at entry {at} differs from another process's snapshot, so this process has \
+         stopped. If other processes are still running, restart this one to load the snapshot. If the only \
+         one still running is the one that took the snapshot, its state is wrong: stop it, remove the \
+         snapshot, and restart the others"
     )]
     StateDiffers { log: JournalName, at: Seq },
     /// The store does not hold what was consumed from it.
     #[error(
-        "the journal {log} does not continue where it was left: the entry before {next} should be {expected}, but \
-         {found}. Was its store restored from a backup? `pd recover` continues with what is there"
+        "journal {log} does not match the last position read: the entry before {next} should be {expected}, but \
+         {found}. Was its store restored from a backup? Run `pd recover` to continue with the remaining data"
     )]
     CursorMismatch {
         log: JournalName,
@@ -39,9 +40,7 @@ pub enum Error {
         found: String,
     },
     /// No snapshot can be used, and the entries before are truncated.
-    #[error(
-        "the journal {log} cannot be read from its beginning, and none of its snapshots can be used: {reason}"
-    )]
+    #[error("cannot read journal {log} from the beginning, and it has no usable snapshot: {reason}")]
     NoSnapshot {
         log: JournalName,
         /// What is wrong with the last one that was tried.

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_domain::schedule::Span;
 use pd_store::journal::Entry;
 
+use super::cursor_check::Verify;
 use super::ownership::{DueWork, TakeoverInput};
 use super::replica::NewEntries;
 use super::wakeup::WakeReasons;
 use super::{Body, Error, Loop, Sharing, Stage, WakeReason, WorkKind};
 
-/// Minimum pause between two reads of the own journal, however often the stage is woken.
-const FOLLOW_MIN: Duration = Duration::from_millis(20);
-/// The same while requests are waiting. It caps the reads that clients can cause at 200 per second.
+/// Minimum pause between two reads for waiting requests. It caps the reads that clients can cause at 200 per second.
 const READER_INTERVAL: Duration = Duration::from_millis(5);
 
 impl<S: Stage> Loop<S> {
@@ -20,14 +20,14 @@ impl<S: Stage> Loop<S> {
     pub(super) async fn follow(&mut self, rung: WakeReasons) -> Result<(), Error> {
         let Sharing::Shared(many) = &self.settings.sharing else { return Ok(()) };
         let since = self.env.clock.monotonic().saturating_sub(self.followed_at);
-        if since >= many.poll || (rung.has(WakeReason::ThisStage) && since >= FOLLOW_MIN) {
-            self.catch_up().await?;
-        } else if rung.has(WakeReason::Reader) && !self.is_about_to_append() {
-            if since < READER_INTERVAL {
-                self.env.sleep(READER_INTERVAL - since).await;
-            }
-            self.catch_up().await?;
+        let has_reader = rung.has(WakeReason::Reader);
+        if since < many.poll && (!has_reader || self.is_about_to_append()) {
+            return Ok(());
         }
+        if since < READER_INTERVAL {
+            self.env.sleep(READER_INTERVAL - since).await;
+        }
+        self.catch_up_with(if has_reader { Verify::DuringRead } else { Verify::AfterRead }).await?;
         Ok(())
     }
 
@@ -38,12 +38,17 @@ impl<S: Stage> Loop<S> {
 
     /// Applies some of what others have appended. Returns whether there was any.
     pub(super) async fn catch_up(&mut self) -> Result<bool, Error> {
+        self.catch_up_with(Verify::AfterRead).await
+    }
+
+    async fn catch_up_with(&mut self, verify: Verify) -> Result<bool, Error> {
         let asked_at = self.env.clock.now();
         self.followed_at = self.env.clock.monotonic();
         let next = self.replica.next;
         let mut moved = false;
-        let news = self.read_verified().await;
+        let news = self.read_verified(verify).await;
         let is_complete = news.as_ref().is_ok_and(NewEntries::is_complete);
+        self.follow_failed = news.is_err();
         if news.is_ok() {
             self.known_until = self.followed_at;
         }
@@ -107,6 +112,13 @@ impl<S: Stage> Loop<S> {
                 (&self.settings.sharing, self.ownership.takes_over_from(duty), duty)
             {
                 many.dead_peers.record_takeover(from, now, many.stall_timeout);
+            }
+            if self.ownership.takes_over_from(duty).is_some_and(|from| !from.is_nil()) {
+                let waited = now.saturating_sub(self.ownership.stalled_since(duty).unwrap_or(now));
+                let end = self.env.clock.now();
+                self.status.send_modify(|status| {
+                    status.last_failover = Some(Span { start: end.minus(waited), end })
+                });
             }
             self.ownership.record_local_work(duty, now);
         }
@@ -208,9 +220,9 @@ impl<S: Stage> Loop<S> {
         };
         for (duty, from) in self.ownership.decide(&all, &moment, |limit| self.env.ids.jitter(limit)) {
             if from.is_nil() {
-                tracing::debug!(stage = %self.journal, ?duty, "starting work with no known owner");
+                tracing::debug!(stage = %self.journal, ?duty, "taking over unassigned work");
             } else {
-                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work of an unresponsive process");
+                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from an unresponsive process");
             }
         }
     }

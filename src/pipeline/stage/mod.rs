@@ -120,6 +120,11 @@ pub trait Stage: Send + 'static {
     fn quarantine(&self, place: &InputPosition, input: &Self::Input, reason: Arc<str>)
     -> Option<Self::Input>;
 
+    /// An input to decide first when a shared store can be read again after an outage.
+    fn store_recovered(&self) -> Option<Self::Input> {
+        None
+    }
+
     /// Inputs to decide when these sources are closed and completely consumed.
     fn drained(&self, state: &Self::State, closed: &[JournalName]) -> Vec<Self::Input>;
 

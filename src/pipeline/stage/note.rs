@@ -21,7 +21,7 @@ impl<S: Stage> Loop<S> {
             let late = status.oldest_pending.replace(oldest) != Some(oldest);
             let new = status.blocked.as_deref() != Some(&text);
             if new {
-                tracing::warn!(stage = %self.journal, error = text, "cannot append; trying again");
+                tracing::warn!(stage = %self.journal, error = text, "cannot append to the journal; retrying");
                 status.blocked = Some(text);
             }
             new || late

@@ -147,6 +147,11 @@ impl Ownership {
         self.work.get(&duty).filter(|post| post.owned && !post.proven).map(|post| post.last_worker)
     }
 
+    /// Since when this work has made no progress, in monotonic time.
+    pub(super) fn stalled_since(&self, duty: WorkKind) -> Option<Duration> {
+        self.work.get(&duty)?.stalled.map(|(_, since)| since)
+    }
+
     /// This process was suspended: others did all work meanwhile.
     pub(super) fn slept(&mut self, now: Duration) {
         for post in self.work.values_mut() {

@@ -15,6 +15,8 @@ use super::{Cursor, InputPosition, Stage, Suspects};
 enum PoisonAction {
     /// The rules get a quarantine input instead.
     Quarantine,
+    /// That fails too: the quarantine input is itself quarantined, which lets the rules do even less.
+    Fallback,
     /// Even that fails: the cursor passes the input without a fact.
     Skip,
 }
@@ -55,21 +57,26 @@ impl PoisonTracker {
         suspects.any(|it| it.journal == place.journal && (place.seq, place.index) <= (it.seq, it.index))
     }
 
-    /// The rules fail on this input alone. From now on it is quarantined; if it was already, skipped.
+    /// The rules fail on this input alone. Each failure moves it to the next action.
     pub(super) fn quarantine(&mut self, place: &InputPosition, reason: &str) {
-        let known = self.quarantined.as_ref().is_some_and(|(condemned, _)| condemned == place);
-        let sentence = if known { PoisonAction::Skip } else { PoisonAction::Quarantine };
-        tracing::error!(?place, reason, skipped = known, "input quarantined");
-        self.quarantined = Some((place.clone(), sentence));
+        let action = match self.quarantined.as_ref().filter(|(known, _)| known == place) {
+            None => PoisonAction::Quarantine,
+            Some((_, PoisonAction::Quarantine)) => PoisonAction::Fallback,
+            Some((_, PoisonAction::Fallback | PoisonAction::Skip)) => PoisonAction::Skip,
+        };
+        tracing::error!(?place, reason, skipped = action == PoisonAction::Skip, "input quarantined");
+        self.quarantined = Some((place.clone(), action));
     }
 
     /// Replaces or removes the quarantined input, if it is in the batch.
     pub(super) fn replace_quarantined<S: Stage>(&self, stage: &S, batch: &mut Batch<S::Input>) {
         let Some((condemned, sentence)) = &self.quarantined else { return };
         let Some(at) = batch.positions.iter().position(|place| place == condemned) else { return };
-        let reason = Arc::from("the rules failed on it, or it crashed the process twice");
+        let reason: Arc<str> = Arc::from("processing this input failed, or it crashed the process twice");
+        let quarantine = |input: &S::Input| stage.quarantine(condemned, input, Arc::clone(&reason));
         let poison = match sentence {
-            PoisonAction::Quarantine => stage.quarantine(condemned, &batch.inputs[at], reason),
+            PoisonAction::Quarantine => quarantine(&batch.inputs[at]),
+            PoisonAction::Fallback => quarantine(&batch.inputs[at]).and_then(|first| quarantine(&first)),
             PoisonAction::Skip => None,
         };
         match poison {
@@ -92,5 +99,5 @@ pub(super) fn panic_text(panic: &(dyn Any + Send)) -> &str {
         .downcast_ref::<&str>()
         .copied()
         .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
-        .unwrap_or("no reason was given")
+        .unwrap_or("no panic message")
 }

@@ -116,7 +116,25 @@ impl<S: Stage> Replica<S> {
         journal: &dyn JournalStore,
         log: &JournalName,
     ) -> Result<NewEntries<S>, Error> {
-        match journal.read(log, self.next, READ_BYTES).await? {
+        self.new_entries(journal, log, journal.read(log, self.next, READ_BYTES).await?).await
+    }
+
+    /// Like [`read_new`](Self::read_new), while a request waits for the result.
+    pub(super) async fn read_new_urgently(
+        &self,
+        journal: &dyn JournalStore,
+        log: &JournalName,
+    ) -> Result<NewEntries<S>, Error> {
+        self.new_entries(journal, log, journal.read_urgently(log, self.next, READ_BYTES).await?).await
+    }
+
+    async fn new_entries(
+        &self,
+        journal: &dyn JournalStore,
+        log: &JournalName,
+        read: ReadResult,
+    ) -> Result<NewEntries<S>, Error> {
+        match read {
             ReadResult::Run { entries, .. } => Ok(NewEntries::Entries(entries)),
             ReadResult::Truncated { .. } if mutants::is(Mutant::TruncatedIsNothingNew) => {
                 Ok(NewEntries::Entries(Vec::new()))
@@ -195,7 +213,7 @@ impl<S: Stage> Replica<S> {
         log: &JournalName,
         sealed: &[Snapshot],
     ) -> Result<Self, Error> {
-        let mut reason = String::from("there is none");
+        let mut reason = String::from("no snapshot exists");
         for snapshot in sealed {
             match Self::read_snapshot(journal, log, snapshot).await? {
                 Ok(replica) => {
@@ -203,7 +221,7 @@ impl<S: Stage> Replica<S> {
                     return Ok(replica);
                 }
                 Err(damage) => {
-                    tracing::error!(%log, at = %snapshot.at, damage, "a snapshot cannot be used");
+                    tracing::error!(%log, at = %snapshot.at, damage, "skipping an unusable snapshot");
                     reason = damage;
                 }
             }
@@ -231,16 +249,16 @@ impl<S: Stage> Replica<S> {
             rest.extend_from_slice(&bytes);
             let Some(end) = rest.iter().rposition(|byte| *byte == b'\n') else { continue };
             if let Err(error) = Self::parse_lines(&rest[..end], &mut header, &mut records) {
-                return Ok(Err(format!("a line of part {part} cannot be read: {error}")));
+                return Ok(Err(format!("cannot parse a line in part {part}: {error}")));
             }
             rest.drain(..=end);
         }
         let is_whole = <[u8; 32]>::from(digest.finalize()) == snapshot.digest;
         if !is_whole && !mutants::is(Mutant::SnapshotWithoutDigest) {
-            return Ok(Err("its digest does not match".to_owned()));
+            return Ok(Err("checksum mismatch".to_owned()));
         }
         let Some(header) = header.filter(|_| rest.is_empty()) else {
-            return Ok(Err("it is incomplete".to_owned()));
+            return Ok(Err("the snapshot is incomplete".to_owned()));
         };
         Ok(Ok(Self {
             next: header.next,

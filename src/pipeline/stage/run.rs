@@ -22,6 +22,8 @@ use super::{
 
 /// Maximum number of waiting local inputs.
 const LOCAL_MAX: usize = 16 * 1024;
+/// A single failed read must not delay a page.
+const CUT_OFF_AFTER: Duration = Duration::from_secs(1);
 
 pub struct Loop<S: Stage> {
     pub(super) stage: S,
@@ -65,6 +67,8 @@ pub struct Loop<S: Stage> {
     checked_at: Duration,
     /// Whether the last failure was a read.
     pub(super) read_failed: bool,
+    /// Whether the last read of the own journal failed.
+    pub(super) follow_failed: bool,
     pub(super) history: ReplicaHistory<S>,
     history_sender: watch::Sender<Arc<ReplicaHistory<S>>>,
     halted: mpsc::Receiver<Error>,
@@ -144,6 +148,7 @@ impl<S: Stage> Loop<S> {
             sources_checked_at: None,
             polled_at: world.clock.monotonic(),
             read_failed: false,
+            follow_failed: false,
             stage,
             env: world,
             settings,
@@ -178,7 +183,7 @@ impl<S: Stage> Loop<S> {
     pub async fn run(mut self) -> Result<(), Error> {
         let ended = self.run_inner().await;
         if let Err(error) = &ended {
-            tracing::error!(stage = %self.journal, %error, "the stage has stopped");
+            tracing::error!(stage = %self.journal, %error, "processing stage stopped");
             self.status.send_modify(|status| {
                 status.blocked = Some(error.to_string());
                 status.stopped = true;
@@ -197,8 +202,12 @@ impl<S: Stage> Loop<S> {
             if let Ok(reason) = self.halted.try_recv() {
                 return Err(reason);
             }
+            let was_cut_off = self.is_cut_off();
             self.follow(rung).await?;
-            if *self.settings.frozen.borrow() {
+            if was_cut_off && !self.is_cut_off() {
+                self.local_inputs.extend(self.stage.store_recovered());
+            }
+            if *self.settings.frozen.borrow() || self.is_cut_off() {
                 self.env.sleep(self.poll_interval()).await;
                 continue;
             }
@@ -213,6 +222,12 @@ impl<S: Stage> Loop<S> {
             }
             self.note_progress();
         }
+    }
+
+    /// Whether the store has been down for a while. A decision made now would be appended when the store returns, ahead of
+    /// the news that it was down: it would report every heartbeat that became due as missing.
+    fn is_cut_off(&self) -> bool {
+        self.follow_failed && self.env.clock.monotonic() > self.known_until + CUT_OFF_AFTER
     }
 
     /// Pauses after an entry while little waits, so that the next one is larger.

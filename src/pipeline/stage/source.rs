@@ -281,7 +281,7 @@ impl<I> Source<I> {
                 log: self.journal.clone(),
                 next: self.next,
                 expected: self.previous,
-                found: format!("everything below {first} is gone, although it was not consumed"),
+                found: format!("all entries before {first} were removed before being processed"),
             }),
         }
     }

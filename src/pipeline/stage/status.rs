@@ -1,6 +1,7 @@
 //! A stage's status, for users and metrics.
 
 use pd_base::time::Timestamp;
+use pd_domain::schedule::Span;
 use pd_store::journal::Seq;
 
 use super::WorkKind;
@@ -25,6 +26,8 @@ pub struct Status {
     pub works_on: Option<Vec<WorkKind>>,
     /// When the stage's journal was last known to have nothing newer; `None`: this is the only process.
     pub followed_at: Option<Timestamp>,
+    /// How long work waited before this process last took it over from another.
+    pub last_failover: Option<Span>,
     /// The state is still to be loaded: the published one is empty, or only a part.
     pub loading: bool,
     /// Why the stage does not start, although its state could be loaded.

@@ -16,10 +16,8 @@ pub enum WakeReason {
     OtherStage = 2,
     /// The list of doors.
     Index = 4,
-    /// The stage's own journal: a caller waits for what another process appended.
-    ThisStage = 8,
-    /// The same for a request that is waiting at the [`ReadBarrier`](super::ReadBarrier).
-    Reader = 16,
+    /// The stage's own journal: a request is waiting at the [`ReadBarrier`](super::ReadBarrier).
+    Reader = 8,
 }
 
 impl WakeReason {

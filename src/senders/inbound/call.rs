@@ -42,33 +42,38 @@ async fn next_verbs(inbound: &Inbound, origin: Origin, request: Request) -> Resu
     let integration = inbound.integration(origin.key, StatusCode::NOT_FOUND).await?;
     let calls = inbound.deps.calls.as_ref().filter(|_| integration.sender() == IntegrationKind::Call);
     let calls = calls
-        .ok_or_else(|| bad_request("calls need an integration of the kind `call`, and [deliver.twilio]"))?;
+        .ok_or_else(|| bad_request("incoming calls require a `call` integration and [deliver.twilio]"))?;
     let (head, body) = request.into_parts();
     // Not under the limits of events: ringing needs no store, and must work when that is down.
-    let body = axum::body::to_bytes(body, 16 << 10).await.map_err(|_| bad_request("the body is too long"))?;
+    let body = axum::body::to_bytes(body, 16 << 10)
+        .await
+        .map_err(|_| bad_request("the request body is too large"))?;
     let url = format!("{}{}", inbound.deps.public_url.as_str().trim_end_matches('/'), head.uri.path());
     let called = head.uri.query().map_or_else(|| url.clone(), |query| format!("{url}?{query}"));
     if !calls.is_signed(&called, &head.headers, &body) {
-        let error = "the signature does not fit: `public_url` must be the address that Twilio calls";
+        let error = "invalid signature: `public_url` must match the URL that Twilio calls";
         return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
     }
     let service =
         inbound.intake().state().integration(integration.id).map(|(service, _)| Arc::clone(service));
     let service =
-        service.ok_or_else(|| RejectReason::unavailable("the integration is not known here yet"))?;
+        service.ok_or_else(|| RejectReason::unavailable("this server has not loaded the integration yet"))?;
     let (fields, query) = (form(&body), form(head.uri.query().unwrap_or_default().as_bytes()));
     let caller = first_text([&query["caller"], &fields["From"]]);
     let call = Call { inbound, origin, key: integration.routing_key, service, url, caller, fields };
     Ok(match text(&query["step"]).as_str() {
         // A mailbox picks up, too, but presses no key.
         "screen" => {
-            let text = format!("A call for {}. Press any key to take it.", call.service.name);
+            let text = format!("Incoming call for {}. Press any key to accept.", call.service.name);
             vec![Verb::Ask { text, then: call.url("taken") }, Verb::HangUp]
         }
         "taken" => vec![Verb::Say("Connecting.".to_owned())],
         "recorded" => {
             call.trigger().await?;
-            vec![Verb::Say("Thank you. Whoever is on call gets your message.".to_owned()), Verb::HangUp]
+            vec![
+                Verb::Say("Thank you. Your message will be sent to the on-call responder.".to_owned()),
+                Verb::HangUp,
+            ]
         }
         level => call.after_level(level.parse().unwrap_or(0)).await,
     })
@@ -97,7 +102,7 @@ impl Call<'_> {
     async fn after_level(&self, rung: u32) -> Vec<Verb> {
         let (intake, about) = (self.inbound.intake(), format!("call from {}", self.caller));
         if self.fields["DialBridged"] == "true" {
-            intake.handled(self.origin, &about, &format!("taken on level {rung}"));
+            intake.handled(self.origin, &about, &format!("answered at level {rung}"));
             return vec![Verb::HangUp];
         }
         if self.service.disabled {
@@ -105,25 +110,30 @@ impl Call<'_> {
             {
                 intake.refused(self.origin, &reason);
             }
-            return vec![Verb::Say("Nobody takes calls at this number at present.".to_owned()), Verb::HangUp];
+            return vec![Verb::Say("This number is not accepting calls right now.".to_owned()), Verb::HangUp];
         }
         let has_hung_up = self.fields["CallStatus"] == "completed";
         if let Some((level, numbers)) = self.next_level(rung).filter(|_| !has_hung_up) {
-            intake.handled(self.origin, &about, &format!("rings level {level}"));
+            intake.handled(self.origin, &about, &format!("ringing level {level}"));
             let ring = Verb::Ring {
                 from: text(&self.fields["To"]),
                 numbers,
                 screen: self.url("screen"),
                 then: self.url(&level.to_string()),
             };
-            return vec![Verb::Say("Please hold while we call whoever is on call.".to_owned()), ring];
+            return vec![
+                Verb::Say("Please hold while we connect you to the on-call responder.".to_owned()),
+                ring,
+            ];
         }
         // Before the voicemail, because Twilio says nothing of a caller who leaves none.
         if let Err(reason) = self.trigger().await {
             intake.refused(self.origin, &reason);
         }
         vec![
-            Verb::Say("Nobody could take your call. Please leave a message after the tone.".to_owned()),
+            Verb::Say(
+                "No one is available to take your call. Please leave a message after the tone.".to_owned(),
+            ),
             Verb::Record { then: self.url("recorded") },
         ]
     }

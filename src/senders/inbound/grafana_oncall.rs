@@ -37,8 +37,7 @@ async fn ping(State(inbound): State<Arc<Inbound>>, Path((_, key)): Path<(String,
             .intake()
             .look_up(|state| origin.key.filter(|key| state.heartbeat_keys.contains_key(key)))
             .await?;
-        let key =
-            key.ok_or_else(|| RejectReason::invalid(StatusCode::NOT_FOUND, "no heartbeat has this key"))?;
+        let key = key.ok_or_else(|| RejectReason::invalid(StatusCode::NOT_FOUND, "heartbeat not found"))?;
         inbound.intake().store_ping(key, PingHead { kind: PingKind::Success, made_at: None }, &[]).await
     };
     answer(&inbound, origin, stored.await).await

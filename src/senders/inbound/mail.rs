@@ -132,14 +132,13 @@ impl Inbound {
                 }
                 if recipients.len() > RECIPIENTS_MAX {
                     return Err(bad_request(format!(
-                        "a mail can be for {RECIPIENTS_MAX} integrations at most"
+                        "an email can be addressed to at most {RECIPIENTS_MAX} integrations"
                     )));
                 }
             }
             if recipients.is_empty() {
-                return Err(
-                    unknown.unwrap_or_else(|| bad_request("the mail names no recipient: give one with --to"))
-                );
+                return Err(unknown
+                    .unwrap_or_else(|| bad_request("the email has no recipient: specify one with --to")));
             }
             recipients.iter().try_for_each(|it| self.count_mail(it))?;
             self.deliver_mail(mail, &recipients, replies).await
@@ -165,8 +164,10 @@ impl Inbound {
             Some(Recipient::Integration(state.integration_with_key(*key)?.1.clone()))
         };
         let error = match token {
-            Some(_) => "this is not the reply address of a page".to_owned(),
-            None => format!("no integration has the address {}", self.deps.keyring.without_tokens(&address)),
+            Some(_) => "this is not a valid reply address for a page".to_owned(),
+            None => {
+                format!("no integration found for address {}", self.deps.keyring.without_tokens(&address))
+            }
         };
         self.intake().look_up(find).await?.ok_or_else(|| RejectReason::invalid(StatusCode::NOT_FOUND, error))
     }
@@ -183,7 +184,9 @@ impl Inbound {
         *count += 1;
         if *count > max {
             let address = integration.mail_address().unwrap_or_default();
-            return Err(RejectReason::unavailable(format!("{address} gets more than {max} mails a minute")));
+            return Err(RejectReason::unavailable(format!(
+                "{address} is receiving more than {max} emails per minute"
+            )));
         }
         Ok(())
     }
@@ -195,7 +198,7 @@ impl Inbound {
     ) -> Result<Option<T>, RejectReason> {
         let turn = Arc::clone(&self.mail_limits.parsing).acquire_owned();
         let turn = within(&*self.deps.clock, PARSING_TIMEOUT, turn).await;
-        let turn = turn.ok_or_else(|| RejectReason::unavailable("too many mails are waiting"))?;
+        let turn = turn.ok_or_else(|| RejectReason::unavailable("too many emails are queued"))?;
         // The work goes on if its sender hangs up, so it keeps the turn.
         let done = tokio::task::spawn_blocking(move || {
             let _turn = turn;
@@ -238,7 +241,7 @@ impl Inbound {
         let Translation { mail, events } = self
             .on_other_thread(translate)
             .await?
-            .ok_or_else(|| RejectReason::unavailable("the mail could not be translated"))?;
+            .ok_or_else(|| RejectReason::unavailable("cannot convert the email to an event"))?;
         // Answers have limits of their own, and must work while events are refused.
         if !events.is_empty() {
             self.intake().accept_all(ORIGIN.via, events).await?;
@@ -251,12 +254,12 @@ impl Inbound {
 
     async fn answer(&self, mail: &Mail, token: &str, replies: &dyn Replies) -> Result<(), RejectReason> {
         if mail.author != Author::Person {
-            self.intake().ignored(ORIGIN, &mail.subject, "a program replied to a page");
+            self.intake().ignored(ORIGIN, &mail.subject, "automated reply to a page");
             return Ok(());
         }
         let id = mail.identity().map(|id| format!("0:{token}:{id}"));
         replies.answer(token, &mail.text, id.as_deref()).await?;
-        self.intake().handled(ORIGIN, &mail.subject, "answered a page");
+        self.intake().handled(ORIGIN, &mail.subject, "reply to a page");
         Ok(())
     }
 }

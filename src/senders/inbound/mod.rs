@@ -85,7 +85,7 @@ impl Inbound {
             .route("/integration/{key}/call", post(call::receive))
             .route("/generic/2010-04-15/create_event.json", post(pagerduty::events_v1))
             .route("/nagios/2010-04-15/create_event", post(pagerduty::nagios))
-            .route("/v2/change/enqueue", post(pagerduty::change))
+            .route(pd_wire::endpoints::SEND_CHANGE_EVENT.route.path, post(pagerduty::change))
             .merge(grafana_oncall::routes())
             .merge(opsgenie::routes())
             .nest("/jsm/ops/integration", opsgenie::routes())
@@ -103,14 +103,13 @@ impl Inbound {
         unknown: StatusCode,
     ) -> Result<Integration, RejectReason> {
         let refusal = |why: String| {
-            RejectReason::invalid(unknown, format!("{why}: `pd integration show` has the right one"))
+            RejectReason::invalid(unknown, format!("{why}: run `pd integration show` to get the correct key"))
         };
-        let key = key.ok_or_else(|| {
-            refusal("the key is missing, or does not have 32 letters and digits".to_owned())
-        })?;
+        let key =
+            key.ok_or_else(|| refusal("the key is missing or is not 32 letters and digits".to_owned()))?;
         let found = self.intake().look_up(|state| Some(state.integration_with_key(key)?.1.clone())).await?;
         self.intake().check_not_ended(key).map_err(|ended| refusal(ended.text()))?;
-        found.ok_or_else(|| refusal(format!("no integration has the key {}…", &key.as_str()[..4])))
+        found.ok_or_else(|| refusal(format!("no integration found for key {}…", &key.as_str()[..4])))
     }
 
     fn translator(&self, of: &Integration) -> Arc<Translator> {
@@ -121,7 +120,7 @@ impl Inbound {
         }
         // They were checked when they were set, so only another release finds them invalid. Alarms must still come in.
         let translator = Arc::new(Translator::new(&of.settings).unwrap_or_else(|error| {
-            tracing::error!(integration = %of.id, error, "settings of an integration are ignored");
+            tracing::error!(integration = %of.id, error, "ignoring invalid integration settings");
             Translator::default()
         }));
         let mut all = self.translators.lock();

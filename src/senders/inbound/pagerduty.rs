@@ -38,9 +38,7 @@ pub(super) async fn nagios(State(inbound): State<Arc<Inbound>>, request: Request
         let (bytes, _long) = inbound.intake().receive(None, &head.headers, body).await?;
         let form = form(&bytes);
         origin.key = parse_key(&text(&form["CONTACTPAGER"]));
-        origin
-            .key
-            .ok_or_else(|| bad_request("CONTACTPAGER must be the 32 characters of an integration's key"))?;
+        origin.key.ok_or_else(|| bad_request("CONTACTPAGER must be a 32-character integration key"))?;
         match pagerduty::nagios(&form) {
             Ok(event) => accept(&inbound, origin, event.encode(), None).await,
             Err(why) => {

@@ -44,17 +44,17 @@ impl Inbound {
     pub(super) async fn check_sns(&self, message: &Value) -> Result<(), RejectReason> {
         let url = amazon_url(&message["SigningCertURL"])
             .filter(|url| url.path().ends_with(".pem") && url.query().is_none());
-        let url = url.ok_or_else(|| forged("`SigningCertURL` is no certificate at Amazon's SNS"))?;
+        let url = url.ok_or_else(|| forged("`SigningCertURL` is not an Amazon SNS certificate URL"))?;
         if is_signed(message, &self.public_key(url).await?) {
             Ok(())
         } else {
-            Err(forged("its signature is wrong"))
+            Err(forged("invalid SNS signature"))
         }
     }
 
     pub(super) async fn confirm_subscription(&self, message: &Value) -> Result<(), RejectReason> {
         let url = amazon_url(&message["SubscribeURL"])
-            .ok_or_else(|| forged("`SubscribeURL` is not at Amazon's SNS"))?;
+            .ok_or_else(|| forged("`SubscribeURL` is not an Amazon SNS URL"))?;
         self.ask_amazon(&url).await.map(drop)
     }
 
@@ -65,8 +65,7 @@ impl Inbound {
         }
         let certificate = CertificateDer::from_pem_slice(&self.ask_amazon(&url).await?).ok();
         let parsed = certificate.as_ref().and_then(|it| ParsedCertificate::try_from(it).ok());
-        let parsed =
-            parsed.ok_or_else(|| RejectReason::unavailable("SNS did not answer with a certificate"))?;
+        let parsed = parsed.ok_or_else(|| RejectReason::unavailable("SNS did not return a certificate"))?;
         let key: Arc<[u8]> = parsed.subject_public_key_info().as_ref().into();
         let mut all = self.amazon.public_keys.lock();
         if all.len() >= KEYS_MAX {
@@ -92,7 +91,7 @@ impl Inbound {
                 .build()?;
             let answer = client.get(target).send().await.map_err(reqwest::Error::without_url)?;
             if !answer.status().is_success() {
-                return Err(format!("it answered {}", answer.status()).into());
+                return Err(format!("the server returned {}", answer.status()).into());
             }
             Limited::new(reqwest::Body::from(answer), ANSWER_BYTES_MAX).collect().await
         };
@@ -100,6 +99,6 @@ impl Inbound {
         answer
             .await
             .map(|it| it.to_bytes())
-            .map_err(|error| RejectReason::unavailable(format!("cannot ask {host}: {error}")))
+            .map_err(|error| RejectReason::unavailable(format!("request to {host} failed: {error}")))
     }
 }

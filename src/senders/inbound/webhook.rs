@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{Inbound, bad_request, delivery_id, event, parse_key};
 use crate::json::{parse_any, text};
-use crate::{Translation, Translator, as_grafana_oncall, cloudwatch, signature};
+use crate::{Translation, Translator, as_grafana_oncall, cloudwatch, pagerduty, signature};
 
 pub(super) const VIA: &str = "webhook";
 
@@ -44,7 +44,7 @@ pub(super) async fn wrong_method(
 ) -> Response {
     let reason = RejectReason::invalid(
         StatusCode::METHOD_NOT_ALLOWED,
-        format!("webhooks are sent by POST, not by {method}"),
+        format!("webhooks must be sent with POST, not {method}"),
     );
     inbound.refuse(Origin { via: VIA, key: parse_key(&key) }, reason).await
 }
@@ -78,9 +78,10 @@ pub(super) async fn accept(
         move || read(&reader, (key, kind), oncall_type.as_deref(), sent_as, &bytes, charset.as_deref());
     let all = match inbound.compute(integration.id, is_long, read).await? {
         Read::Translated(_) if kind == IntegrationKind::Cloudwatch => {
-            return Err(bad_request("this is no signed message of SNS: switch off raw message delivery"));
+            return Err(bad_request("this is not a signed SNS message: turn off raw message delivery"));
         }
         Read::Translated(all) => all,
+        Read::Event(event) => vec![*event],
         Read::Sns(body) => {
             inbound.check_sns(&body).await?;
             if body["Type"] == "SubscriptionConfirmation" {
@@ -103,6 +104,8 @@ pub(super) async fn accept(
 
 enum Read {
     Translated(Vec<Translated>),
+    /// In the format of Events v1 or v2, which every type of integration accepts.
+    Event(Box<Translated>),
     /// Its signature is still to be checked.
     Sns(Value),
 }
@@ -125,13 +128,19 @@ fn read(
         return Read::Sns(body);
     }
     let is_plain = translator.templates.is_none();
-    Read::Translated(match oncall_type.filter(|_| is_plain).and_then(|kind| as_grafana_oncall(kind, &body)) {
-        Some(translation) => encode(key, sent_as, translation),
-        None if is_plain && body["event_action"].is_string() => {
-            vec![event(key, sent_as, without_keys(body), None)]
-        }
-        None => encode(key, sent_as, translator.webhook(kind, &body)),
-    })
+    if let Some(translation) =
+        oncall_type.filter(|_| is_plain).and_then(|kind| as_grafana_oncall(kind, &body))
+    {
+        return Read::Translated(encode(key, sent_as, translation));
+    }
+    let action_v1 = body["event_type"].as_str().filter(|_| body["service_key"].is_string());
+    if is_plain && matches!(action_v1, Some("trigger" | "acknowledge" | "resolve")) {
+        body = pagerduty::from_v1(&body);
+    }
+    if is_plain && body["event_action"].is_string() {
+        return Read::Event(Box::new(event(key, sent_as, without_keys(body), None)));
+    }
+    Read::Translated(encode(key, sent_as, translator.webhook(kind, &body)))
 }
 
 /// An event that is in the format of Events v2 already. Only the key in the path counts.

@@ -47,9 +47,9 @@ impl Mail {
         // Some servers return a mail within their text.
         let returns_own = self.author == Author::Bounce && self.text.split(['<', '>']).any(is_own);
         if self.hops > HOPS_MAX {
-            Some("a loop: it has passed too many servers")
+            Some("mail loop: too many hops")
         } else if returns_own || self.id.iter().chain(&self.references).any(|id| is_own(id)) {
-            Some("a loop: it is a page, or follows from one")
+            Some("mail loop: the email is a page from pd or refers to one")
         } else {
             None
         }

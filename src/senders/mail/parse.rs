@@ -153,7 +153,7 @@ fn attached_mail(raw: &[u8], part: &MessagePart<'_>) -> Option<Vec<u8>> {
 fn attachment(part: &MessagePart<'_>) -> String {
     let kind =
         part.content_type().map(|it| format!(" ({}/{})", it.ctype(), it.subtype().unwrap_or_default()));
-    let text = format!("{}{}", part.attachment_name().unwrap_or("no name"), kind.unwrap_or_default());
+    let text = format!("{}{}", part.attachment_name().unwrap_or("unnamed"), kind.unwrap_or_default());
     ellipsis(&one_line(&text), NAME_CHARS_MAX).to_string()
 }
 

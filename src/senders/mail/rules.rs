@@ -54,7 +54,7 @@ impl Rules {
             given.integration_email.as_ref().filter(|it| it.trim().parse::<lettre::Address>().is_err())
         {
             return Err(format!(
-                "integration_email: `{address}` is no address: expected one like db@pd.example.com"
+                "integration_email: `{address}` is not a valid address: expected one such as db@pd.example.com"
             ));
         }
         let mut compiler = Compiler { patterns: 0 };
@@ -78,16 +78,16 @@ impl Rules {
     pub(crate) fn translate(&self, mail: &Mail) -> Result<(NewEvent, bool), &'static str> {
         match mail.author {
             Author::Bounce if !self.accepts.contains(&AutomaticMail::Bounces) => {
-                return Err("a bounce; see `email_accepts`");
+                return Err("bounces are ignored; see `email_accepts`");
             }
             Author::AutomaticReply if !self.accepts.contains(&AutomaticMail::AutomaticReplies) => {
-                return Err("an automatic reply; see `email_accepts`");
+                return Err("automatic replies are ignored; see `email_accepts`");
             }
             Author::Person | Author::Program | Author::AutomaticReply | Author::Bounce => {}
         }
         let mail = &Mail { text: paragraphs([&mail.text, &mail.attached_text]), ..mail.clone() };
         if self.filter.as_ref().is_some_and(|filter| !filter.holds(mail)) {
-            return Err("it does not pass the filters");
+            return Err("the email does not match the filters");
         }
         let title = if mail.subject.is_empty() {
             mail.text.lines().next().unwrap_or_default()
@@ -111,7 +111,7 @@ impl Rules {
             Some(Opening::OnNewEmailSubject) => event.key.clone_from(&event.summary),
             Some(Opening::UseRules) => match self.parsers.iter().find(|parser| parser.test.holds(mail)) {
                 Some(parser) => parser.apply(mail, &mut event)?,
-                None if self.discards => return Err("no parser matches it"),
+                None if self.discards => return Err("no parser matches the email"),
                 None => {}
             },
         }
@@ -135,7 +135,7 @@ impl Parser {
         }
         match self.action {
             ParserAction::Resolve if event.key.is_empty() => {
-                return Err("it resolves, but has no incident key");
+                return Err("a resolve parser matched but found no incident key");
             }
             ParserAction::Resolve => event.action = EventAction::Resolve,
             ParserAction::Trigger => {}
@@ -182,13 +182,13 @@ impl Compiler {
         self.patterns += 1;
         if self.patterns > PATTERNS_MAX {
             return Err(format!(
-                "an integration has at most {PATTERNS_MAX} conditions and values: remove some"
+                "an integration can have at most {PATTERNS_MAX} conditions and values: remove some"
             ));
         }
         RegexBuilder::new(source).multi_line(true).size_limit(PATTERN_BYTES_MAX).build().map_err(|error| {
             let error = error.to_string();
             let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
-            format!("`{source}` is no valid regular expression: {reason}")
+            format!("`{source}` is not a valid regular expression: {reason}")
         })
     }
 
@@ -202,7 +202,7 @@ impl Compiler {
             if mode == Some(MatchMode::Always) || (mode.is_none() && source.is_none()) {
                 continue;
             }
-            let source = source.as_ref().ok_or("the modes `match` and `no-match` need a regex")?;
+            let source = source.as_ref().ok_or("the `match` and `no-match` modes require a regex")?;
             let test = Test::Matches(part, self.pattern(source)?);
             tests.push(if mode == Some(MatchMode::NoMatch) { Test::None(vec![test]) } else { test });
         }
@@ -211,7 +211,9 @@ impl Compiler {
 
     fn parser(&mut self, given: &settings::Parser) -> Result<Parser, String> {
         if given.value_extractors.iter().filter(|it| it.value_name == KEY_NAME).count() != 1 {
-            return Err(format!("exactly one of `value_extractors` needs the `value_name` {KEY_NAME}"));
+            return Err(format!(
+                "exactly one entry in `value_extractors` must have the `value_name` {KEY_NAME}"
+            ));
         }
         let values = each("value_extractors", Some(&given.value_extractors), |it| {
             let mark = |text: &Option<String>, otherwise: &str| {
@@ -231,7 +233,7 @@ impl Compiler {
 
     fn predicate(&mut self, given: &settings::Predicate, depth: usize) -> Result<Test, String> {
         if depth > NESTED_MAX {
-            return Err(format!("conditions can be nested {NESTED_MAX} deep"));
+            return Err(format!("conditions can be nested at most {NESTED_MAX} levels deep"));
         }
         let children = each("children", given.children.as_deref(), |it| self.predicate(it, depth + 1))?;
         let matcher = given.matcher.as_deref().ok_or("`matcher` is missing");
@@ -244,7 +246,7 @@ impl Compiler {
             PredicateKind::Regex => matcher?.to_owned(),
         };
         Ok(Test::Matches(
-            given.part.ok_or("`part` is missing: give subject, body or from_addresses")?,
+            given.part.ok_or("`part` is missing: use subject, body or from_addresses")?,
             self.pattern(&source)?,
         ))
     }

@@ -214,7 +214,7 @@ fn rules_decide_what_a_mail_does() {
     assert!(
         translator(&example.replace("^OK:", "("))
             .unwrap_err()
-            .starts_with("email_parsers[0]: `(` is no valid")
+            .starts_with("email_parsers[0]: `(` is not a valid")
     );
     assert!(translator(&example.replace("incident_key", "key")).unwrap_err().contains("exactly one"));
 }

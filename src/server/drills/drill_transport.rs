@@ -39,12 +39,12 @@ impl Transport for DrillTransport {
                 // Nothing has left the process, so it was certainly not delivered.
                 return Outcome::Retry {
                     after: None,
-                    reason: "a drill treats the provider as down".into(),
+                    reason: "provider outage simulated by a drill".into(),
                     todo: None,
                 };
             }
             if self.channel.spec().canary == Some(message.to.address.as_str()) {
-                return Outcome::Sent { receipt: "a canary, seen by the drill".into() };
+                return Outcome::Sent { receipt: "canary received by the drill".into() };
             }
             self.provider.send(message).await
         })

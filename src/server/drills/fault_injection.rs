@@ -10,13 +10,13 @@ use pd_pipeline::drill::plan::InjectedFault;
 use pd_store::shared::Database;
 use tokio::sync::watch;
 
-use crate::stores::append_timings::InjectedLatency;
+use crate::stores::append_timings::StoreFaults;
 
 /// Switches that the components of the process read; in the initial state there is no fault.
 #[derive(Clone, Debug)]
 pub(crate) struct FaultInjector {
     pub(crate) clock: Offset,
-    pub(crate) latency: InjectedLatency,
+    pub(crate) store: StoreFaults,
     /// Whether the stages are paused.
     pub(crate) stages_paused: watch::Sender<bool>,
     /// The channel whose provider is treated as down.
@@ -31,7 +31,7 @@ impl FaultInjector {
     pub(crate) fn new(clock: Offset) -> Self {
         Self {
             clock,
-            latency: InjectedLatency::default(),
+            store: StoreFaults::default(),
             stages_paused: watch::Sender::new(false),
             failed_provider: watch::Sender::new(None),
             duplicate_events: watch::Sender::new(false),
@@ -65,7 +65,8 @@ impl ActiveFault {
                     store.isolate_datacenter(on.then_some(name));
                 }
             }
-            InjectedFault::SlowStore(by) => faults.latency.set(if on { *by } else { Duration::ZERO }),
+            InjectedFault::SlowStore(by) => faults.store.set_latency(if on { *by } else { Duration::ZERO }),
+            InjectedFault::Database => faults.store.set_down(on),
             InjectedFault::Node => _ = faults.stages_paused.send_replace(on),
             InjectedFault::Provider(channel) => {
                 _ = faults.failed_provider.send_replace(on.then_some(*channel))
@@ -105,7 +106,7 @@ mod tests {
                 down,
                 *faults.duplicate_events.borrow(),
                 offset.get(),
-                faults.latency.get(),
+                faults.store.latency(),
             )
         };
         let none = (false, None, false, 700, Duration::ZERO);

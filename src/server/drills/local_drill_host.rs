@@ -35,7 +35,7 @@ use crate::status::internal_service::{self, Trigger};
 /// Name of the service, the policy and the user that canaries are for.
 const NAME: &str = "pd drill";
 const DESCRIPTION: &str =
-    "Canary events of drills (pd drill). Their messages end inside of pd: nobody is paged.";
+    "Canary events for drills (pd drill). Their notifications never leave pd, so nobody is paged.";
 /// Delay of the console when another channel comes before it.
 const SECOND_CHANNEL_DELAY: Duration = Duration::from_secs(60);
 /// A drill that was announced longer ago has been interrupted.
@@ -193,7 +193,7 @@ impl LocalDrillHost {
 }
 
 fn canary_address(channel: Channel) -> Result<&'static str, String> {
-    channel.spec().canary.ok_or_else(|| "canaries are not sent by this channel".to_owned())
+    channel.spec().canary.ok_or_else(|| "this channel does not support canaries".to_owned())
 }
 
 fn canary_user(state: &State) -> Option<&Arc<User>> {
@@ -231,8 +231,8 @@ impl DrillHost for LocalDrillHost {
         let process = self.sources.process_status();
         let undone = process.stages.iter().map(|stage| stage.oldest_undone_seconds).fold(0.0, f64::max);
         let failing = match (state.account.is_none(), self.sources.load.appends.failing()) {
-            (true, _) => Some("its state is still being loaded".to_owned()),
-            (_, Some((store, _))) => Some(format!("the store of {store} takes no appends")),
+            (true, _) => Some("the server is still loading its data".to_owned()),
+            (_, Some((store, _))) => Some(format!("writes to the {store} store are failing")),
             _ => process
                 .health
                 .why_not
@@ -247,6 +247,11 @@ impl DrillHost for LocalDrillHost {
             failing,
             channels: self.channels.clone(),
             other_drill: running_drill(&state, now),
+            outage_page_after: self
+                .sources
+                .can_buffer()
+                .then(|| self.sources.config.borrow().buffer.page_after),
+            outage_pages: process.buffer.as_ref().map_or(0, |buffer| buffer.outage_pages),
             ..SystemHealth::default()
         };
         let databases = self.sources.kind.databases();
@@ -282,7 +287,7 @@ impl DrillHost for LocalDrillHost {
         Box::pin(async move {
             let key_of =
                 |state: &State| internal_service::find_integration(state, NAME).map(|it| it.routing_key);
-            let routing_key = key_of(&self.state()).ok_or_else(|| format!("there is no service `{NAME}`"))?;
+            let routing_key = key_of(&self.state()).ok_or_else(|| format!("service `{NAME}` not found"))?;
             let trigger = summary.map(|summary| Trigger {
                 summary,
                 node: &self.sources.node,

@@ -79,17 +79,16 @@ impl Renewal {
                 clock.sleep(CHECK_EVERY).await;
             }
             let ordered = within(&*clock, ORDER_TIMEOUT, self.order(&proxy)).await;
-            let failure =
-                ordered.unwrap_or_else(|| Err("the authority has not answered in time".into())).err();
+            let failure = ordered.unwrap_or_else(|| Err("the certificate authority timed out".into())).err();
             self.offer(None);
             self.report(&outlook, failure.as_ref());
             let domain = &self.settings.domain;
             if let Some(error) = failure {
-                tracing::error!(domain, %error, "cannot get a certificate");
+                tracing::error!(domain, %error, "cannot obtain a certificate");
                 clock.sleep(RETRY_FIRST + backoff.next_pause(&*ids)).await;
                 continue;
             }
-            tracing::info!(domain, "got a certificate");
+            tracing::info!(domain, "obtained a certificate");
             backoff.reset();
             if is_due(self.validity(), clock.now()) {
                 clock.sleep(WRONG_CLOCK_PAUSE).await;
@@ -112,7 +111,7 @@ impl Renewal {
             if authorization.status != AuthorizationStatus::Valid {
                 let mut challenge = authorization
                     .challenge(ChallengeType::TlsAlpn01)
-                    .ok_or("the authority does not offer TLS-ALPN-01")?;
+                    .ok_or("the certificate authority does not offer TLS-ALPN-01")?;
                 self.offer(Some(proof(
                     &self.settings.domain,
                     challenge.key_authorization().digest().as_ref(),
@@ -124,7 +123,7 @@ impl Renewal {
         if order.poll_ready(&patience).await? != OrderStatus::Ready {
             return Err(refusal(&mut order)
                 .await
-                .unwrap_or_else(|| "the authority has refused".to_owned())
+                .unwrap_or_else(|| "the certificate authority rejected the request".to_owned())
                 .into());
         }
         let key = order.finalize().await?;

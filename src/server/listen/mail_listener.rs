@@ -57,7 +57,7 @@ impl MailListener {
         };
         for listener in self.listeners {
             if let Ok(address) = listener.local_addr() {
-                terminal::print_line(&format!("taking mail on {address}"));
+                terminal::print_line(&format!("accepting email on {address}"));
             }
             tokio::spawn(server().run(listener));
         }

@@ -27,8 +27,18 @@ const SIGN_INS_MAX: usize = 256;
 const REFRESHES_MAX: usize = 1_000;
 
 /// Reads with a body. They may take long, and must not fill the places of acknowledgements.
-const POSTED_READS: &[&str] =
-    &["/event_rules/test", "/event_rules/trial", "/reports/people", "/schedules/preview", "/simulate"];
+const POSTED_READS: &[&str] = &[
+    "/analytics/metrics/incidents/all",
+    "/analytics/metrics/incidents/services",
+    "/analytics/metrics/incidents/teams",
+    "/analytics/metrics/responders/all",
+    "/analytics/metrics/responders/teams",
+    "/event_rules/test",
+    "/event_rules/trial",
+    "/reports/people",
+    "/schedules/preview",
+    "/simulate",
+];
 
 struct Bounds {
     most: usize,
@@ -78,7 +88,7 @@ fn is_read(method: &Method, path: &str) -> bool {
 
 fn is_refresh(request: &Request) -> bool {
     let path = request.uri().path();
-    request.headers().contains_key(pd_api::SHOWN_HEADER)
+    request.headers().contains_key(pd_app::SHOWN_HEADER)
         && (path.starts_with("/app") || path.starts_with("/board/"))
 }
 
@@ -95,7 +105,7 @@ async fn limit(State(bounds): State<Arc<Bounds>>, request: Request, next: Next) 
         None => {
             let retry_after = bounds.load.admission.retry_after(bounds.ids.random());
             let refusal = pd_api::Error::too_many(Duration::from_secs(retry_after));
-            refusal.with_line("too many requests are being worked on".to_owned()).into_response()
+            refusal.with_line("too many concurrent requests".to_owned()).into_response()
         }
     }
 }

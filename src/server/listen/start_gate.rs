@@ -5,6 +5,8 @@ use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::extract::Request;
+use axum::response::IntoResponse;
+use futures_util::FutureExt as _;
 use pd_pipeline::ingest::{self, EventIntake};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
@@ -21,7 +23,8 @@ impl StartGate {
         let gate = self.clone();
         ingest::events_router(events).fallback(async move |request: Request| {
             gate.started.cancelled().await;
-            gate.all_routes.get().cloned().unwrap_or_default().oneshot(request).await
+            let routes = gate.all_routes.get().cloned().unwrap_or_default();
+            ingest::with_buffered_header(routes.oneshot(request).map(IntoResponse::into_response)).await
         })
     }
 

@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
+use axum::http::Method;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
+use pd_pipeline::buffer::Buffer;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::stage::{Handle, ReadBarrier};
 use pd_wire::status::STALE_HEADER;
+use tower::ServiceExt as _;
 
 use crate::startup::key_guard::{self, KeyGuard};
 
@@ -23,6 +26,9 @@ pub(crate) struct StateGate {
     /// `None` on SQLite.
     pub(crate) barrier: Option<ReadBarrier>,
     pub(crate) key_guard: KeyGuard,
+    pub(crate) buffer: Option<Buffer>,
+    /// Serves the routes of [`works_without_database`] from the saved configuration, after a restart during an outage.
+    pub(crate) saved_routes: Option<Router>,
 }
 
 impl StateGate {
@@ -36,7 +42,13 @@ impl StateGate {
             return None;
         }
         let blocker = status.start_blocker.clone().or_else(|| status.blocked.clone());
-        Some(blocker.unwrap_or_else(|| "the server is loading its data".to_owned()))
+        let reason = blocker.unwrap_or_else(|| "the server is loading its data".to_owned());
+        if self.buffer.as_ref().is_some_and(|buffer| buffer.status().events > 0) {
+            return Some(format!(
+                "the server cannot reach its database; run `pd status` to see the buffered alerts ({reason})"
+            ));
+        }
+        Some(reason)
     }
 }
 
@@ -45,6 +57,15 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
         return next.run(request).await;
     }
     if let Some(reason) = gate.loading_reason() {
+        if let Some(saved) = gate.saved_routes.clone().filter(|_| works_without_database(&request)) {
+            let Ok(mut response) = saved.oneshot(request).await;
+            // The token may be newer than the saved configuration.
+            if response.status().is_success() {
+                let age = gate.buffer.as_ref().and_then(Buffer::saved_state_age).unwrap_or_default();
+                response.headers_mut().insert(STALE_HEADER, age.as_secs().into());
+                return response;
+            }
+        }
         return unavailable(reason);
     }
     if gate.key_guard.blocks_path(request.uri().path()) {
@@ -62,6 +83,15 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
         response.headers_mut().insert(STALE_HEADER, stale.age.as_secs().into());
     }
     response
+}
+
+/// The status, which lists the buffered alerts, and what `pd trigger --service` needs.
+fn works_without_database(request: &Request) -> bool {
+    let segments: Vec<_> = request.uri().path().split('/').skip(1).collect();
+    matches!(
+        (request.method(), &segments[..]),
+        (&Method::GET, ["status" | "services"]) | (&Method::POST, ["services", _, "events"])
+    )
 }
 
 /// An empty state would reject every token with 401, which clients do not retry.

@@ -26,14 +26,14 @@ pub(crate) type Current = watch::Sender<Arc<ServerConfig>>;
 pub enum Error {
     #[error("cannot read {}: {reason}", path.display())]
     File { path: PathBuf, reason: io::Error },
-    #[error("{} is not PEM with {what}: {reason}", path.display())]
+    #[error("cannot read {what} from PEM file {}: {reason}", path.display())]
     Pem {
         path: PathBuf,
         /// What the file should hold.
         what: &'static str,
         reason: String,
     },
-    #[error("the certificate {} and the key {} cannot be used: {reason}", cert.display(), key.display())]
+    #[error("cannot use certificate {} with key {}: {reason}", cert.display(), key.display())]
     Pair { cert: PathBuf, key: PathBuf, reason: String },
 }
 
@@ -73,7 +73,7 @@ impl FileCertificates {
                 });
                 tracing::info!("certificate reloaded");
             }
-            Err(error) => tracing::error!(%error, "certificate not reloaded: the old one stays in use"),
+            Err(error) => tracing::error!(%error, "cannot reload the certificate; keeping the previous one"),
         }
     }
 }
@@ -100,7 +100,7 @@ pub(crate) fn load(tls: &Tls) -> Result<CertifiedKey, Error> {
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| pem(&tls.cert, "certificates", format!("{error:?}")))?;
     if chain.is_empty() {
-        return Err(pem(&tls.cert, "certificates", "it has none".to_owned()));
+        return Err(pem(&tls.cert, "certificates", "none found".to_owned()));
     }
     let key = PrivateKeyDer::from_pem_slice(&read(&tls.key)?)
         .map_err(|error| pem(&tls.key, "a private key", format!("{error:?}")))?;

@@ -1,10 +1,11 @@
 //! API tokens that a restore brings back or removes, and their revocation: the server does it at its next start, before
 //! it answers requests.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use pd_domain::id::FeedId;
+use pd_domain::incidents::state::State;
 use pd_domain::token::Token;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
@@ -24,6 +25,10 @@ pub struct TokenChanges {
     pub removed: Vec<Arc<Token>>,
     /// Whether the current data could be read for the comparison.
     pub compared: bool,
+    /// The names of the users who were deleted after the backup, and can sign in again.
+    pub returning_users: Vec<Arc<str>>,
+    /// Feeds and boards that were deleted after the backup, and work again.
+    pub returning_feeds: Vec<FeedId>,
 }
 
 /// Which API tokens a restore brings back, and which it removes.
@@ -33,33 +38,40 @@ pub struct TokenChanges {
 pub fn compare_tokens(of: &Installation, from: &Path) -> Result<TokenChanges, Error> {
     let manifest = Manifest::verify(from)?;
     let Some(part) = manifest.file_with("incidents") else {
-        let reason = "none of its files holds `incidents`".to_owned();
+        let reason = "no file in the backup contains the `incidents` store".to_owned();
         return Err(Error::NotABackup { path: from.to_owned(), reason });
     };
-    let then = read_tokens(&ReadOnlyStore::open(&from.join(&part.name))?)?;
+    let then = read_state(&ReadOnlyStore::open(&from.join(&part.name))?)?;
     // Unreadable data are no error here: they are a reason to restore.
     let now = if of.config.store.are_shared() {
-        super::database::replaced_journal(of).ok().flatten().and_then(|journal| read_tokens(&*journal).ok())
+        super::database::replaced_journal(of).ok().flatten().and_then(|journal| read_state(&*journal).ok())
     } else {
         let path = crate::journal_path(&of.config.store.incidents, &of.data)?;
-        path.is_file().then(|| read_tokens(&ReadOnlyStore::open(&path).ok()?).ok()).flatten()
+        path.is_file().then(|| read_state(&ReadOnlyStore::open(&path).ok()?).ok()).flatten()
     };
-    let without = |these: &[Arc<Token>], those: &[Arc<Token>]| {
-        let known: BTreeSet<&str> = those.iter().map(|token| &*token.sha256).collect();
-        these.iter().filter(|token| !known.contains(&*token.sha256)).cloned().collect()
+    let without = |these: &State, those: &State| {
+        let is_missing = |token: &&Arc<Token>| those.tokens.with_unique_key(&token.sha256).is_none();
+        these.tokens.values().filter(is_missing).cloned().collect()
     };
     // An installation without any token is an empty one.
-    Ok(match now.filter(|now| !now.is_empty() || !of.config.store.are_shared()) {
-        Some(now) => {
-            TokenChanges { restored: without(&then, &now), removed: without(&now, &then), compared: true }
-        }
-        None => TokenChanges { restored: then, removed: Vec::new(), compared: false },
+    let Some(now) = now.filter(|now| !now.tokens.is_empty() || !of.config.store.are_shared()) else {
+        return Ok(TokenChanges {
+            restored: then.tokens.values().cloned().collect(),
+            ..TokenChanges::default()
+        });
+    };
+    let deleted_users = then.users.values().filter(|user| !now.users.contains_key(&user.id));
+    Ok(TokenChanges {
+        restored: without(&then, &now),
+        removed: without(&now, &then),
+        compared: true,
+        returning_users: deleted_users.map(|user| Arc::clone(&user.name)).collect(),
+        returning_feeds: then.feeds.keys().filter(|id| !now.feeds.contains_key(*id)).copied().collect(),
     })
 }
 
-fn read_tokens(journal: &dyn JournalStore) -> Result<Vec<Arc<Token>>, Error> {
-    let replica = block_on(async { Ok(Incidents::load(journal).await?) })?;
-    Ok(replica.state.tokens.values().cloned().collect())
+fn read_state(journal: &dyn JournalStore) -> Result<Arc<State>, Error> {
+    Ok(block_on(async { Ok(Incidents::load(journal).await?) })?.state)
 }
 
 /// Has the server revoke exactly these tokens at its next start, before it answers requests.

@@ -116,6 +116,11 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
         }
         Ok(holds_data)
     })?;
+    let token_list = of.data.join(crate::REVOKED_TOKENS);
+    let revoked_tokens = match std::fs::read_to_string(&token_list) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
+        read => read.map_err(Error::at(&token_list))?,
+    };
     in_staging(&staging, || {
         let unpacked = with_stores(of, stores_of(&manifest), &staging);
         let summary = replace_files(&unpacked, from, false)?;
@@ -132,7 +137,8 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
         }
         block_on_local(async || {
             let source = open(&unpacked, Purpose::Serving).await?;
-            start_epoch(&source.by_role(), now).await?;
+            // Part of the restored data, because the servers on other machines never see this machine's list.
+            start_epoch(&source.by_role(), &Vec::from_iter(revoked_tokens.lines()), now).await?;
             clear(&open(of, Purpose::Repairing).await?).await?;
             if !keeps_key {
                 std::fs::rename(staging.join("key"), &key).map_err(Error::at(&key))?;
@@ -215,12 +221,12 @@ pub(super) fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Er
         if apply && (!losses.is_empty() || mismatches.iter().any(Mismatch::is_repairable)) {
             let stores = open(of, Purpose::Repairing).await?;
             for store in stores.on_postgres() {
-                store.stop_processes("a recovery was begun".to_owned()).await?;
+                store.stop_processes("a recovery was started".to_owned()).await?;
             }
             let (journals, now) = (stores.by_role(), SystemClock::new().now());
             mismatches = find_mismatches(&journals).await?;
             write_cursors(&journals, &mismatches, now).await?;
-            start_epoch(&journals, now).await?;
+            start_epoch(&journals, &[], now).await?;
             for store in stores.on_postgres() {
                 store.resume().await?;
             }
@@ -231,6 +237,7 @@ pub(super) fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Er
 
 fn loss_finding(halt: Halt) -> Option<Finding> {
     let Halt::Lost(problem) = halt else { return None };
-    let remedy = "continue with what is there: no message that was planned before is sent, and the servers start again";
+    let remedy = "continue with the remaining data: previously queued notifications are not sent, and the \
+        servers restart";
     Some(Finding { log: "all".to_owned(), problem, remedy: remedy.to_owned() })
 }

@@ -15,9 +15,11 @@ pub enum Error {
     NoInstallation(PathBuf),
     #[error("{} already exists", .0.display())]
     Exists(PathBuf),
-    #[error("{} is in use: a server runs on this installation", .0.display())]
+    #[error("{} is in use by a running server", .0.display())]
     InUse(PathBuf),
-    #[error("the server refused to create the token: {0}")]
+    #[error("the outage buffer of {server} is not empty (events waiting for replay: {events})")]
+    UndrainedBuffer { server: String, events: u64 },
+    #[error("the server rejected the token request: {0}")]
     TokenRefused(String),
     #[error("the server did not create the token within {} s; nothing was changed", .0.as_secs())]
     NoAnswer(Duration),
@@ -34,15 +36,15 @@ pub enum Error {
     /// Not a backup, or an incomplete one.
     #[error("{} is not a complete backup: {reason}", path.display())]
     NotABackup { path: PathBuf, reason: String },
-    #[error("{} has {} MiB free, and a backup needs {} MiB", path.display(), free >> 20, needed.div_ceil(1 << 20))]
+    #[error("{} has {} MiB free, but a backup needs {} MiB", path.display(), free >> 20, needed.div_ceil(1 << 20))]
     NoRoom { path: PathBuf, free: u64, needed: u64 },
-    #[error("the stream of the backup failed: {0}")]
+    #[error("cannot stream the backup: {0}")]
     Stream(String),
     #[error("the backup does not match [store]: {0}")]
     StoresDiffer(String),
-    #[error("there is no journal `{0}`")]
+    #[error("journal `{0}` not found")]
     NoJournal(String),
-    #[error("entries of {log} below {first} were truncated")]
+    #[error("entries before {first} in {log} were truncated")]
     Truncated {
         log: String,
         /// The oldest remaining entry.
@@ -51,9 +53,9 @@ pub enum Error {
     /// The store was moved away, or is an unfinished copy.
     #[error("{store}: {refused}")]
     Unusable { store: String, refused: journal::StoreUnusable },
-    #[error("{0} already holds an installation or a part of one; nothing was copied")]
+    #[error("{0} already contains a full or partial installation; nothing was copied")]
     NotEmpty(String),
-    #[error("{0} already holds data")]
+    #[error("{0} already contains data")]
     HoldsData(String),
     #[error("cannot replace the data while Cassandra node {0} is down; nothing was changed")]
     NodeDown(String),
@@ -61,7 +63,7 @@ pub enum Error {
     WrongKey(PathBuf),
     #[error("the existing key was kept, because the new one cannot be verified: {0}")]
     KeyUnverified(Box<Error>),
-    #[error("the existing data cannot be backed up, so they are not replaced: {0}")]
+    #[error("the existing data was not replaced, because it cannot be backed up: {0}")]
     NotSetAside(Box<Error>),
     /// The destination of a copy holds something that the source does not.
     #[error("{store} does not match the source: {what}: {reason}")]
@@ -70,7 +72,7 @@ pub enum Error {
     #[error("the copy differs from the source: {0}; the source is unchanged")]
     CopyDiffers(String),
     /// Processes that still use a cluster.
-    #[error("{store}: these processes ran within the last minute: {}", nodes.join(", "))]
+    #[error("{store}: these servers were running within the last minute: {}", nodes.join(", "))]
     ProcessesRunning { store: String, nodes: Vec<String> },
     #[error(transparent)]
     Cluster(#[from] shared::OpenError),
@@ -103,35 +105,43 @@ impl Error {
     pub fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::NoInstallation(_) => {
-                "give its data directory with --data, and its configuration with --config"
+                "specify the data directory with --data and the configuration file with --config"
             }
-            Self::Exists(_) => "choose another directory; `pd restore --replace` moves existing files aside",
+            Self::Exists(_) => {
+                "choose another directory, or use `pd restore --replace` to move the existing files aside"
+            }
             Self::InUse(_) | Self::Open(pd_store::sqlite::journal::OpenError::Locked { .. }) => {
                 "stop the server first"
             }
-            Self::NotABackup { .. } => "give the directory that `pd backup` created, or an older backup",
-            Self::StoresDiffer(_) => "configure [store] as it was, with one file for each of the backup's",
-            Self::NoRoom { .. } => {
-                "free some space; on the disk of the data, `[limits] free_disk` must stay free, too"
+            Self::NotABackup { .. } => "specify a directory created by `pd backup`, or try an older backup",
+            Self::StoresDiffer(_) => {
+                "configure [store] as it was when the backup was made, with one file for each file in the backup"
             }
-            Self::NoJournal(_) => "`pd journal` without a name lists them",
+            Self::NoRoom { .. } => {
+                "free some space; on the data disk, the `[limits] free_disk` reserve must also stay free"
+            }
+            Self::UndrainedBuffer { .. } => {
+                "start that server and wait until `pd status` shows an empty outage buffer, then stop it and try again"
+            }
+            Self::NoJournal(_) => "run `pd journal` without a name to list the journals",
             Self::Truncated { first, .. } => return Some(format!("start with `--from {first}`")),
             Self::NoAnswer(_) => {
-                "see its log and `pd status`: it may be an older release, or its store may be unreachable"
+                "check the server log and `pd status`: it may be an older release, or its store may be unreachable"
             }
-            Self::Stage(_) => "`pd recover` shows more",
-            Self::NotEmpty(_) => "give a store that was never used",
+            Self::Stage(_) => "run `pd recover` for details",
+            Self::NotEmpty(_) => "use a new, empty store",
             Self::ContentDiffers { .. } => {
-                "the source was used after the copy started, or the copy is of another installation: give an empty store"
+                "the source changed after the copy started, or the destination belongs to another installation: \
+                 use an empty store"
             }
             Self::ProcessesRunning { .. } => {
-                "stop these processes and wait a minute; `pd store copy --force` does not wait"
+                "stop these servers and wait a minute, or skip the wait with `pd store copy --force`"
             }
             Self::HoldsData(_) => {
-                "`pd restore --replace` backs them up into the data directory, and then replaces them"
+                "use `pd restore --replace` to back it up to the data directory and then replace it"
             }
             Self::NotSetAside(_) | Self::NodeDown(_) => {
-                "restore into a new schema or keyspace: name it in [store], then run `pd store init`"
+                "restore into a new schema or keyspace: set it in [store], then run `pd store init`"
             }
             Self::WrongKey(_) => "use the `key` file from a working server or from a backup",
             Self::KeyUnverified(_) => "try again when the store is reachable",

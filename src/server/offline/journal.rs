@@ -127,7 +127,11 @@ fn entry_content(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Map<Strin
         return Ok(said);
     }
     if entry.format != door::FORMAT {
-        return Err(format!("it has format {}, but this release reads {}", entry.format, door::FORMAT));
+        return Err(format!(
+            "the entry has format version {}, but this release supports version {}",
+            entry.format,
+            door::FORMAT
+        ));
     }
     let (what, items) = if let Some((_, DoorJournal::Events)) = log.door() {
         ("events", door::records(&entry.body).map(|record| event(record?)).collect::<Result<Vec<_>, _>>()?)

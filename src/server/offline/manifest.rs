@@ -57,7 +57,10 @@ impl Manifest {
         let manifest: Self =
             serde_json::from_slice(&text).map_err(|error| not(folder, format!("{NAME}: {error}")))?;
         if manifest.format != FORMAT {
-            let reason = format!("it has format {}, but this release reads {FORMAT}", manifest.format);
+            let reason = format!(
+                "the backup has format version {}, but this release supports version {FORMAT}",
+                manifest.format
+            );
             return Err(not(folder, reason));
         }
         for part in &manifest.files {
@@ -66,7 +69,7 @@ impl Manifest {
                 return Err(not(folder, format!("`{}` is missing", part.name)));
             }
             if files::digest(&path)? != (part.bytes, part.sha256.clone()) {
-                return Err(not(&path, "its checksum does not match".to_owned()));
+                return Err(not(&path, "checksum mismatch".to_owned()));
             }
         }
         Ok(manifest)

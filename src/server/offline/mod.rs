@@ -5,6 +5,7 @@
 //! applied.
 
 mod backup;
+mod buffer;
 mod check;
 mod compare_tokens;
 mod copy;
@@ -31,6 +32,7 @@ use serde::Serialize;
 
 pub use backup::backup;
 pub(crate) use backup::checked_backup;
+pub use buffer::buffered_events;
 pub use check::{Check, CheckStatus, check, key_check};
 pub use compare_tokens::{TokenChanges, compare_tokens, revoke_tokens};
 pub use copy::{MoveRequest, MoveSummary, Phase, Progress, ProgressCallback, copy};

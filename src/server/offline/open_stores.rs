@@ -18,6 +18,7 @@ use pd_store::sqlite::journal::{Options, SqliteStore};
 use super::stores::StoresByRole;
 use super::{Error, files};
 use crate::{archive_path, journal_path};
+use pd_wire::status::Process;
 
 /// Concurrent appends to a file, which commits them together. `join_all` polls no more than these in order.
 const CONCURRENT_APPENDS: usize = 30;
@@ -166,6 +167,13 @@ impl OpenStores {
             if !nodes.is_empty() {
                 return Err(Error::ProcessesRunning { store: name.clone(), nodes });
             }
+            // A server that stopped during its replay says so in its last report.
+            for report in &reports {
+                let process: Process = serde_json::from_str(&report.text).unwrap_or_default();
+                if let Some(events @ 1..) = process.buffer.map(|buffer| buffer.events) {
+                    return Err(Error::UndrainedBuffer { server: process.node, events });
+                }
+            }
         }
         Ok(())
     }
@@ -254,5 +262,6 @@ fn open_archive_file(
 /// The node's name in a process's status.
 fn node_name(text: &str) -> String {
     let told = serde_json::from_str::<serde_json::Value>(text).ok();
-    told.and_then(|told| told["node"].as_str().map(str::to_owned)).unwrap_or_else(|| "a process".to_owned())
+    told.and_then(|told| told["node"].as_str().map(str::to_owned))
+        .unwrap_or_else(|| "an unknown server".to_owned())
 }

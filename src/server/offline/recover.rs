@@ -106,8 +106,10 @@ fn unrepairable(log: &JournalName, error: stage::Error) -> Result<Mismatch, Erro
         return Err(error.into());
     }
     let remedy = match error {
-        stage::Error::Unreadable { .. } => "not repairable here: install the release that wrote it",
-        _ => "not repairable here: restore a backup of this store",
+        stage::Error::Unreadable { .. } => {
+            "cannot be repaired automatically: install the release that wrote it"
+        }
+        _ => "cannot be repaired automatically: restore this store from a backup",
     };
     let finding = Finding { log: log.to_string(), problem: error.to_string(), remedy: remedy.to_owned() };
     Ok(Mismatch { reader: log.clone(), finding, cursor: None })
@@ -135,15 +137,18 @@ async fn check_cursors(
         let next = cursor.next;
         let problem = if extent.first > next {
             let lost = extent.first.0 - next.0;
-            format!("{lost} entries of {source} from {next} on were lost before they were read")
+            format!("{lost} entries of {source}, starting at {next}, were lost before they were read")
         } else if extent.next < next {
             let gone = next.0 - extent.next.0;
-            format!("{source} was read up to {next} and ends at {}: {gone} entries are missing", extent.next)
+            format!(
+                "{source} was read up to entry {next} but ends at entry {}: {gone} entries are missing",
+                extent.next
+            )
         } else {
-            format!("{source} was read up to {next}, but it holds other entries")
+            format!("{source} was read up to entry {next}, but now contains different entries")
         };
         let remedy = format!(
-            "continue at entry {at} of {source}: {fresh} entries were written after it was last read, at {}",
+            "resume at entry {at} of {source}: {fresh} entries were written since the last read at {}",
             read_until.to_iso_millis()
         );
         found.push(Mismatch {
@@ -228,8 +233,12 @@ pub(super) async fn write_cursors(
 }
 
 /// Begins an epoch in the journal itself, so that whichever process starts next sends nothing of before.
-pub(super) async fn start_epoch(journals: &StoresByRole, now: Timestamp) -> Result<(), Error> {
-    let facts = decide::start_epoch(&Incidents::load(&*journals.incidents).await?.state, now);
+pub(super) async fn start_epoch(
+    journals: &StoresByRole,
+    revoked_tokens: &[&str],
+    now: Timestamp,
+) -> Result<(), Error> {
+    let facts = decide::start_epoch(&Incidents::load(&*journals.incidents).await?.state, revoked_tokens, now);
     let body = pd_pipeline::compiled::encode_facts(facts);
     append(journals, &JournalName::incidents(), body, now).await
 }

@@ -83,7 +83,7 @@ pub(super) fn replace_files(of: &Installation, from: &Path, replace: bool) -> Re
 fn destinations(of: &Installation, from: &Path, manifest: &Manifest) -> Result<Vec<FileRestore>, Error> {
     let missing = |what: &str| Error::NotABackup {
         path: from.to_owned(),
-        reason: format!("none of its files holds `{what}`"),
+        reason: format!("no file in the backup contains the `{what}` store"),
     };
     let mut places = Vec::new();
     for (to, roles) in stores::journal_files(of)? {
@@ -91,7 +91,8 @@ fn destinations(of: &Installation, from: &Path, manifest: &Manifest) -> Result<V
         let part = manifest.file_with(role).ok_or_else(|| missing(role))?;
         if part.holds != roles {
             let (theirs, ours) = (part.holds.join(" and "), roles.join(" and "));
-            let reason = format!("it has one store for {theirs}, and the configuration has one for {ours}");
+            let reason =
+                format!("the backup has one store for {theirs}, but the configuration has one for {ours}");
             return Err(Error::StoresDiffer(reason));
         }
         places.push(FileRestore { from: from.join(&part.name), to });
@@ -111,7 +112,7 @@ fn rename_all(moves: &[(PathBuf, PathBuf)]) -> Result<(), Error> {
         if let Err(error) = std::fs::rename(from, to) {
             for (from, to) in moves[..at].iter().rev() {
                 if let Err(error) = files::rename_if_exists(to, from) {
-                    tracing::error!(%error, "cannot move a replaced file back");
+                    tracing::error!(%error, "cannot move a replaced file back into place");
                 }
             }
             return Err(Error::File { path: from.clone(), reason: error });

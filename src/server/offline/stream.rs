@@ -22,7 +22,7 @@ impl Staged {
         match lock.try_lock() {
             Ok(()) => drop(fs::remove_dir_all(&path)),
             Err(TryLockError::WouldBlock) => {
-                return Err(Error::Stream("another one is being written or read".into()));
+                return Err(Error::Stream("another backup is already being streamed".into()));
             }
             Err(TryLockError::Error(reason)) => return Err(Error::File { path, reason }),
         }
@@ -65,7 +65,7 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read) -> Result<Staged, Err
     for (count, entry) in tar::Archive::new(from).entries().map_err(broken)?.enumerate() {
         let mut entry = entry.map_err(broken)?;
         if count >= FILES_MAX {
-            return Err(Error::Stream("it has more files than a backup".to_owned()));
+            return Err(Error::Stream("the archive contains too many files".to_owned()));
         }
         // Only the name counts, so a backup's directory that `tar` has packed is read, too.
         let name = entry.path().map_err(broken)?.file_name().map(ToOwned::to_owned);

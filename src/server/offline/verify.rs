@@ -33,7 +33,7 @@ pub(super) fn verify(backup: &Path) -> Result<Manifest, Error> {
     }
     let state = block_on(async { Ok(Incidents::load(&*journals.incidents).await?) })?.state;
     if !has_matching_keys(&Keyring::load(&backup.join("key"))?, &state) {
-        return Err(bad("its key file does not open its users' data".to_owned()));
+        return Err(bad("the backup's key file cannot decrypt the user data".to_owned()));
     }
     // SQLite makes them to read, and only a writer takes them away.
     for file in &manifest.files {

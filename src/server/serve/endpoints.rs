@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use axum::Router;
-use pd_api::answers::Intake;
 use pd_api::deps::Commands;
 use pd_channels::twilio::incoming::Calls;
+use pd_pipeline::buffer::Buffer;
 use pd_pipeline::door::RawEvents;
 use pd_pipeline::ingest;
 use pd_senders::inbound::{self, Inbound};
+use tokio::sync::watch;
 
 use super::Server;
 use crate::Error;
@@ -42,20 +43,13 @@ impl Server {
         });
         let ((process, predecessor), token_uses) = (self.publish_status(), Arc::default());
         let recorder = Arc::new(self.start_recorder(predecessor, Arc::clone(&token_uses)));
+        let oidc = crate::preflight::identity_provider(config, &self.world.clock)?;
         let deps = pd_api::deps::Deps {
             incidents: self.incidents.state.clone(),
             notify: self.sources.notify.state.clone(),
             state_reader: Arc::new(adapters::IncidentStateReader(self.incidents.replica.clone())),
-            subscriptions: streams,
             archive: Arc::clone(&self.stores.archive),
             events: Arc::new(adapters::RawEventSource(whole)),
-            answers: Intake::new(
-                self.incidents.state.clone(),
-                self.sources.notify.state.clone(),
-                Arc::clone(&commands),
-                Arc::clone(&self.data_dir.keyring),
-                Arc::clone(&self.world.clock),
-            ),
             commands,
             senders: inbound.clone(),
             event_routes: doors_for_events.clone(),
@@ -71,6 +65,7 @@ impl Server {
                 on_call_contacts: config.on_call_contacts,
                 channels: self.sources.transports.usable(),
                 senders: self.sources.transports.senders(),
+                address_rules: self.sources.transports.address_rules(),
             },
             process,
             token_uses,
@@ -90,7 +85,6 @@ impl Server {
                 &self.world,
                 &self.url,
             ),
-            oidc: crate::preflight::identity_provider(config, &self.world.clock)?,
             downloads: pd_channels::receivers::Downloads {
                 settings: config.deliver.webhook.clone(),
                 proxy: config.deliver.proxy.clone(),
@@ -117,8 +111,14 @@ impl Server {
             incidents: self.incidents.clone(),
             barrier: self.barrier.clone(),
             key_guard: self.key_guard.clone(),
+            buffer: self.sources.buffer.clone(),
+            saved_routes: self.sources.buffer.as_ref().and_then(Buffer::saved_state).map(|saved| {
+                let deps = pd_api::deps::Deps { incidents: watch::channel(saved).1, ..deps.clone() };
+                let (api, routes) = pd_api::authenticated_routes(deps, streams.clone());
+                pd_api::router(&api, routes)
+            }),
         };
-        let rest = gate.wrap(pd_api::router(deps));
+        let rest = gate.wrap(pd_app::router(deps, streams, oidc));
         let ids = Arc::clone(&self.world.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);
         Ok(pd_api::normalize_paths(doors_for_events.fallback_service(rest)))

@@ -29,7 +29,7 @@ impl Server {
                     let client = Box::new(forwarder);
                     Forwarding { state, commands, events, client, keyring, node, clock, ids }.run().await
                 }
-                Err(error) => tracing::error!(%error, "this process cannot forward events"),
+                Err(error) => tracing::error!(%error, "cannot start event forwarding"),
             }
         }));
     }

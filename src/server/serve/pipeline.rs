@@ -8,6 +8,7 @@ use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Deps, FirstDoor};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
+use pd_pipeline::outage;
 use pd_store::journal;
 
 use super::Server;
@@ -47,16 +48,25 @@ impl Server {
                 .incidents
                 .block_start(move |state| format_upgrade::start_blocker(state, &peers.borrow(), clock.now()));
         }
-        let Pipeline { stages: Tasks { incidents, notify, sends, updates, .. }, jobs, door, intake } =
-            pipeline;
+        let Pipeline {
+            stages: Tasks { incidents, notify, sends, updates, messenger, .. },
+            jobs,
+            door,
+            intake,
+        } = pipeline;
         self.stages.spawn_on(self.loops.watch("incidents", Incidents::run(incidents)), threads);
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             // Before anything can be sent: the messages of a restored backup may have been sent already.
             self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.world, &self.incidents).await?));
         }
+        if let Some(buffer) = intake.buffer.clone() {
+            let running = outage::run(buffer, intake.clone(), self.commands.clone(), messenger);
+            // Its dry runs compute like a stage. It holds the door of commands open, so it ends with the listener.
+            threads.spawn(self.serving.clone().run_until_cancelled_owned(running));
+        }
         // If the disk is full, say, the process still answers reads, and opens the door when something comes in.
         if let Err(error) = self.open_door(&door, &intake).await {
-            tracing::warn!(%error, "cannot open a door yet");
+            tracing::warn!(%error, "failed to open the ingest journal; will retry");
         }
         self.stages.spawn_on(self.loops.watch("notify", Notify::run(notify)), threads);
         self.stages.spawn(async {

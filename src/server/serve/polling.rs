@@ -19,7 +19,7 @@ impl Server {
         for provider in &self.sources.transports.polled {
             let (provider, deps, peers) = (Arc::clone(provider), Arc::new(deps.clone()), peers.clone());
             tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
-                let (intake, ids) = (deps.answers.clone(), Arc::clone(&deps.ids));
+                let (intake, ids) = (deps.answers(), Arc::clone(&deps.ids));
                 let polling = Polling { intake, wording: deps.clone(), peers, ids };
                 let ringing = async {
                     if let Some(rings) = provider.rings() {

@@ -39,14 +39,14 @@ impl Reloader {
         };
         let hint = match self.apply(&file, server) {
             Err(error) => {
-                tracing::error!(error, "configuration not reloaded: the old one stays in force");
-                Some(format!("the configuration was not reloaded, and the next start would fail: {error}"))
+                tracing::error!(error, "cannot reload the configuration; keeping the previous one");
+                Some(format!("the configuration was not reloaded, and a restart would fail: {error}"))
             }
             Ok(()) => {
                 let waiting = differences(&self.fixed, &fixed_part(&file)).join(", ");
                 tracing::info!(waits_for_restart = waiting, "configuration reloaded");
                 (!waiting.is_empty())
-                    .then(|| format!("changes of the configuration wait for a restart: {waiting}"))
+                    .then(|| format!("these configuration changes require a restart: {waiting}"))
             }
         };
         server.sources.reload_hint.send_replace(hint);

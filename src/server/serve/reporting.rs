@@ -15,6 +15,7 @@ use crate::status::local_monitor_host::{self, LocalMonitorHost};
 use crate::status::peers;
 use crate::status::recorder::{self, Predecessor, Recorder};
 use crate::status::sign_of_life::SignOfLife;
+use crate::status::unrecorded::UnrecordedFile;
 use crate::stores::StoreKind;
 
 impl Server {
@@ -25,10 +26,10 @@ impl Server {
         let StoreKind::Clusters(clusters) = &self.stores.kind else {
             return (process, Predecessor::File(SignOfLife(self.data_dir.at("alive"))));
         };
-        let (away_since, last_report) = oneshot::channel();
+        let (publish_first, first_reports) = oneshot::channel();
         if let Some(doors) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors")) {
             let (clock, shutdown) = (Arc::clone(&self.world.clock), self.world.shutdown.clone());
-            let results = (self.peers.clone(), away_since);
+            let results = (self.peers.clone(), publish_first);
             let refresh = Arc::clone(&self.refresh_peers);
             let exchange =
                 peers::exchange_status(doors.clone(), process.clone(), results, refresh, clock, shutdown);
@@ -38,7 +39,7 @@ impl Server {
                 Ok(())
             });
         }
-        (process, Predecessor::Reports(last_report))
+        (process, Predecessor::Reports(first_reports))
     }
 
     /// The door of commands stays open for the last record.
@@ -49,14 +50,14 @@ impl Server {
     ) -> recorder::Handle {
         let recorder = Recorder {
             commands: self.commands.clone(),
-            incidents: self.incidents.state.clone(),
+            sources: Arc::clone(&self.sources),
+            refresh_peers: Arc::clone(&self.refresh_peers),
             tally: Arc::clone(self.events.tally()),
             token_uses,
-            node: self.data_dir.node.clone(),
-            clock: Arc::clone(&self.world.clock),
             ids: Arc::clone(&self.world.ids),
         };
-        let (handle, task) = recorder.start(predecessor, self.recording.clone());
+        let file = UnrecordedFile::open(self.data_dir.at("unrecorded.json"));
+        let (handle, task) = recorder.start(predecessor, file, self.recording.clone());
         self.doors.spawn(task);
         handle
     }
@@ -69,7 +70,6 @@ impl Server {
             &config.deliver.proxy,
             self.sources.transports.email.clone(),
             Arc::clone(&self.sources),
-            Arc::clone(self.sender.metrics()),
             self.events.clone(),
             self.store_health.clone(),
         )?);

@@ -22,7 +22,7 @@ use url::Url;
 /// Why the installation could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot write a context for the command line")]
+    #[error("cannot save the CLI context")]
     Context(#[from] contexts::Error),
     #[error("cannot create the first user, service and token")]
     Submit(#[from] SubmitError),
@@ -45,18 +45,18 @@ impl BootstrapResult {
     /// What to print on the terminal.
     pub(crate) fn hint(&self) -> String {
         let Self::InContext { name, is_current } = self else {
-            return "first start: created a user and a service\n\
-                    set up your team on this machine: sudo pd setup; `pd admin token` only creates a token"
+            return "first start: created a user and a service\nto set up your team, run `sudo pd setup` on this \
+                 machine; to create only a token, run `pd admin token`"
                 .to_owned();
         };
         let said =
-            format!("first start: created a user, a service and a token; they are in the context `{name}`");
+            format!("first start: created a user, a service and a token, and saved them as context `{name}`");
         if *is_current {
             return format!("{said}\ntry it in another terminal: pd trigger \"hello\"");
         }
         format!(
-            "{said}; another context stays the current one\n\
-             try it in another terminal: pd trigger \"hello\" --context {name}; `pd context use {name}` makes it the current one"
+            "{said}; the current context is unchanged\ntry it in another terminal: pd trigger \"hello\" \
+             --context {name}; switch to it with `pd context use {name}`"
         )
     }
 }
@@ -78,7 +78,7 @@ pub(crate) async fn create_installation(
         Some(Err(
             error @ (contexts::Error::Unwritable { .. } | contexts::Error::Invalid(Unreadable { .. })),
         )) => {
-            tracing::info!(%error, "no context for the command line is written");
+            tracing::info!(%error, "skipped saving a CLI context");
             None
         }
         Some(Err(error)) => return Err(error.into()),

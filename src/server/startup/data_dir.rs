@@ -29,11 +29,11 @@ pub enum Error {
         holder: Option<u32>,
     },
     /// A newer release has created it.
-    #[error("the data directory {} has the layout {found}, and this release supports only {LAYOUT}", path.display())]
+    #[error("the data directory {} has layout version {found}, but this release supports only version {LAYOUT}", path.display())]
     Layout { path: PathBuf, found: String },
     #[error(transparent)]
     Key(#[from] keyring::Error),
-    #[error("the data directory {} has a store but no key file: put the installation's `key` back", .0.display())]
+    #[error("the data directory {} has a store but no key file: restore the installation's `key` file", .0.display())]
     KeyMissing(PathBuf),
 }
 

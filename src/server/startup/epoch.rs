@@ -38,7 +38,10 @@ pub(crate) async fn epoch(
     let Some(epoch) = within(&*world.clock, RECORD_TIMEOUT, begun).await.flatten() else {
         return Err(Error::Restored);
     };
-    tracing::info!(epoch, "a backup was restored: nothing that it may have sent before is sent again");
+    tracing::info!(
+        epoch,
+        "restored from a backup; notifications that may already have been sent will not be resent"
+    );
     std::fs::remove_file(&restored).map_err(Error::Runtime)?;
     data_dir.sync().map_err(Error::Runtime)?;
     Ok(epoch)

@@ -21,8 +21,9 @@ pub(crate) fn connections_max(wanted: u64) -> u64 {
     let fit = connections(wanted, files);
     if let Some(files) = files.filter(|_| fit < wanted) {
         let message = format!(
-            "accepting at most {fit} connections, not {wanted}: this process may open {files} files, and reserves some for its \
-             stores and for pages; raise the limit (`ulimit -Hn`, LimitNOFILE= of a unit), or set [limits] connections = {fit}"
+            "limiting connections to {fit} instead of {wanted}: the open file limit is {files}, and some are \
+             reserved for storage and paging; raise the limit (`ulimit -Hn`, or LimitNOFILE= in the systemd \
+             unit), or set [limits] connections = {fit}"
         );
         let expected = wanted == DEFAULT_CONNECTIONS && fit >= PLENTY;
         if expected { tracing::debug!("{message}") } else { tracing::warn!("{message}") }

@@ -55,7 +55,7 @@ fn is_accessible(path: &Path) -> bool {
 
 fn warning(what: &str, path: &Path, mode: &str, rest: &str) -> String {
     let path = path.display().to_string();
-    format!("others can read {what} {path}: chmod {mode} {}{rest}", shell_quote(&path))
+    format!("{what} {path} is readable by other users: run chmod {mode} {}{rest}", shell_quote(&path))
 }
 
 #[cfg(test)]
@@ -94,12 +94,12 @@ mod tests {
         assert_eq!(
             private.warnings(),
             [
-                format!("others can read the data directory {shown}: chmod 700 {quoted}"),
+                format!("the data directory {shown} is readable by other users: run chmod 700 {quoted}"),
                 format!(
-                    "others can read the key file {shown}/key: chmod 600 {}/key'",
+                    "the key file {shown}/key is readable by other users: run chmod 600 {}/key'",
                     quoted.trim_end_matches('\'')
                 ),
-                format!("others can read the store {store}: chmod 600 {store}*"),
+                format!("the store {store} is readable by other users: run chmod 600 {store}*"),
             ]
         );
     }

@@ -48,7 +48,7 @@ impl FormatUpgrade {
         // Paging matters more than the ability to downgrade, so a failed backup does not stop the server.
         if let Err(reason) = self.back_up().await {
             self.report(format!(
-                "{reason}. The data is migrated to storage format {PREVIOUS} without it, so that paging can continue"
+                "{reason}. Migrating to storage format {PREVIOUS} without a backup so that paging can continue"
             ));
         }
         Ok(())

@@ -91,7 +91,7 @@ async fn create_all(data_dir: &DataDir, commands: &CommandIntake, incidents: &wa
         let Some(asked) = TokenRequest::read(&file).filter(|asked| asked.refused.is_none()) else { continue };
         let state = Arc::clone(&incidents.borrow());
         if let Err(error) = create(&file, asked, commands, &state).await {
-            tracing::warn!(error, "a token that was requested on this machine is not created yet");
+            tracing::warn!(error, "failed to create the token requested by a local user; will retry");
         }
     }
     // Fails unless it is empty.
@@ -117,7 +117,7 @@ async fn create(
     if !state.tokens.values().any(|token| *token.sha256 == **sha256) {
         match commands.submit(Actor::SERVER, None, Operation::IssueToken(Box::new(new))).await {
             Ok(CommandResult::Done(_)) => {
-                tracing::warn!(label, "a token with full access was created on this machine");
+                tracing::warn!(label, "created a full-access token at the request of a local user");
             }
             Ok(CommandResult::Rejected(rejection)) => {
                 let refused = TokenRequest { refused: Some(rejection.to_string()), ..asked };

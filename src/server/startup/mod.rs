@@ -75,7 +75,7 @@ impl Startup {
             }
             Err(error) => {
                 return self.report_problem(format!(
-                    "{error}; until then, this process accepts events and sends nothing"
+                    "{error}; until this is fixed, the server accepts events but sends no notifications"
                 ));
             }
         }
@@ -116,7 +116,7 @@ impl Startup {
         if let Some(user) = unreadable.first().filter(|_| unreadable.len() < state.users.len()) {
             // An ID rather than a name, because `/health` is public.
             problem += &format!(
-                ". Only some users are affected, such as {}; if no key fits, delete and recreate them",
+                ". Only some users are affected, such as {}; if the right key is lost, delete and recreate them",
                 user.id
             );
         }
@@ -133,7 +133,7 @@ impl Startup {
             Ok(Some(founded)) => {
                 let key = self.data_dir.at("key");
                 terminal::print_line(&format!(
-                    "{}\nthe other nodes need a copy of {}",
+                    "{}\ncopy {} to the other servers",
                     founded.hint(),
                     key.display()
                 ));
@@ -141,9 +141,7 @@ impl Startup {
             Err(error) => {
                 let cause =
                     std::error::Error::source(&error).map(|cause| format!(": {cause}")).unwrap_or_default();
-                self.report_problem(format!(
-                    "this installation is empty, and cannot be set up: {error}{cause}"
-                ));
+                self.report_problem(format!("cannot set up this empty installation: {error}{cause}"));
                 return false;
             }
         }

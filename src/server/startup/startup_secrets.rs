@@ -29,7 +29,7 @@ pub(crate) async fn revoke_tokens(data_dir: &DataDir, commands: &CommandIntake, 
     for token in named {
         if let Err(reason) = internal_service::submit(commands, Operation::RevokeToken { id: token.id }).await
         {
-            tracing::error!(token = %token.label, reason, "cannot revoke a token after the restore: it still works");
+            tracing::error!(token = %token.label, reason, "cannot revoke a token after the restore; it is still valid");
             failed = true;
         }
     }
@@ -62,11 +62,11 @@ pub(crate) async fn reseal_user_keys(
         if let Err(reason) = internal_service::submit(commands, renewal).await {
             return tracing::warn!(
                 reason,
-                "users' keys stay sealed with an older key; the next start tries again"
+                "user keys are still encrypted with an older key; will retry at the next startup"
             );
         }
     }
     if !renewed.is_empty() {
-        tracing::info!(users = renewed.len(), "users' keys are sealed with the new key of the key file");
+        tracing::info!(users = renewed.len(), "re-encrypted user keys with the new key from the key file");
     }
 }

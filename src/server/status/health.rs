@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+use pd_domain::channel::{Channel, Provider};
 use pd_wire::status::Health;
 
-use super::StatusSources;
+use super::{StatusSources, failing_channels};
 use crate::stores::clusters::Cluster;
 
 /// A failed request or a backlog after a restart is normal, unless it lasts this long.
@@ -17,37 +19,96 @@ const SYNC_AGE_MAX: Duration = Duration::from_secs(5);
 /// The possible reasons why a server cannot page. Each may cause those after it.
 #[derive(Clone, Debug, Default)]
 struct Observations {
-    /// Why events are rejected.
+    /// Why events are rejected, or go to the outage buffer.
     intake: Option<String>,
     stopped_stage: Option<String>,
     /// Why sending has not started, such as a wrong key.
     startup: Option<String>,
     /// Store errors or overdue work, and how long they have lasted.
     stall: Option<(String, Duration)>,
+    /// Why no notification is delivered.
+    delivery: Option<String>,
 }
 
 /// Reports only the root cause, so that the reader gets one thing to fix.
 fn evaluate(observed: Observations) -> Health {
     let stall = observed.stall.filter(|(_, lasted)| *lasted >= GRACE).map(|(reason, _)| reason);
-    let cause = observed.intake.or(observed.stopped_stage).or(observed.startup).or(stall);
+    let cause =
+        observed.intake.or(observed.stopped_stage).or(observed.startup).or(stall).or(observed.delivery);
     Health { ready: cause.is_none(), why_not: cause.into_iter().collect() }
 }
 
 impl StatusSources {
     pub(super) fn health(&self) -> Health {
         evaluate(Observations {
-            intake: self.intake_blocker(),
+            intake: self.intake_blocker().or_else(|| self.buffer.as_ref()?.outage()),
             stopped_stage: self.stopped_stage(),
             startup: self.startup_blocker(),
             stall: self.stall(),
+            delivery: self.delivery_problem(),
         })
     }
 
-    /// A server that cannot page may still store events for the other servers to process.
-    pub(super) fn accepts_events(&self) -> bool {
+    pub(super) fn delivery_problem(&self) -> Option<String> {
+        let mut channels = self.failing_channels.lock();
+        for (channel, sent, failed) in self.provider_counts() {
+            channels.observe(channel, sent, failed, self.clock.monotonic());
+        }
+        let failing = channels.failing(self.config.borrow().watch.provider_failures);
+        failing_channels::delivery_problem(&failing, &self.incidents.state.borrow())
+    }
+
+    /// Successful and failed attempts of each channel whose provider serves all users.
+    pub(super) fn provider_counts(&self) -> Vec<(Channel, u64, u64)> {
+        let shared =
+            self.messages.counts().filter(|(channel, _)| channel.spec().provider == Provider::Shared);
+        shared
+            .map(|(channel, counts)| {
+                (channel, counts.sent, counts.failed + counts.unknown + counts.postponed)
+            })
+            .collect()
+    }
+
+    /// `None` if it does not accept events now.
+    pub(super) fn accepting_since(&self, now: Timestamp) -> Option<Timestamp> {
+        let accepts_events = self.intake_outage().is_none();
+        let mut since = self.accepting_since.lock();
+        *since = accepts_events.then(|| since.unwrap_or(now));
+        *since
+    }
+
+    /// Why events cannot be stored. A server that cannot page may still store them for the other servers to process.
+    pub(super) fn intake_outage(&self) -> Option<String> {
+        if self.can_buffer() && !self.shutdown.is_cancelled() {
+            return None;
+        }
+        self.store_intake_outage()
+    }
+
+    /// Whether events would go to the outage buffer if the store failed.
+    pub(crate) fn can_buffer(&self) -> bool {
+        self.buffer.as_ref().is_some_and(|buffer| buffer.is_usable() && buffer.disk_error().is_none())
+    }
+
+    /// Why the store takes no events, regardless of the outage buffer.
+    pub(super) fn store_intake_outage(&self) -> Option<String> {
         let failing_since = self.load.appends.failing_since("doors");
-        self.intake_blocker().is_none()
-            && failing_since.is_none_or(|since| self.clock.monotonic() < since + GRACE)
+        let is_failing = failing_since.is_some_and(|since| self.clock.monotonic() >= since + GRACE);
+        self.intake_blocker()
+            .or_else(|| self.lost_quorum("doors"))
+            .or_else(|| is_failing.then(|| "writes to the store are failing".to_owned()))
+    }
+
+    /// Whether the store is reachable, and nothing but earlier failed writes speaks against it.
+    pub(super) fn has_only_failed_writes(&self) -> bool {
+        self.intake_blocker().is_none() && self.lost_quorum("doors").is_none() && !self.is_out_of_sync()
+    }
+
+    /// Busy nodes can miss a status query, so this also requires that the stages' reads fail.
+    fn lost_quorum(&self, usage: &str) -> Option<String> {
+        let store = self.cluster(usage);
+        // A store with nodes has an error only without a quorum.
+        store.error.filter(|_| !store.nodes.is_empty() && self.is_out_of_sync())
     }
 
     fn intake_blocker(&self) -> Option<String> {
@@ -62,7 +123,7 @@ impl StatusSources {
             |(name, status)| {
                 let status = status.borrow();
                 let reason = status.blocked.as_ref().filter(|_| status.stopped)?;
-                Some(format!("the stage {name} has stopped: {reason}"))
+                Some(format!("the {name} stage has stopped: {reason}"))
             },
         )
     }
@@ -97,6 +158,7 @@ impl StatusSources {
     pub(super) fn store_problem(&self) -> Option<String> {
         let mut journals = self.kind.clusters().iter().filter(|cluster| cluster.uses != ["archive"]);
         let known = self.intake_problem.borrow().clone().or_else(|| journals.find_map(Cluster::problem));
+        let known = known.or_else(|| self.lost_quorum("incidents"));
         if known.is_some() {
             return known;
         }
@@ -134,7 +196,7 @@ impl StatusSources {
         [("incidents", &self.incidents.status), ("notify", &self.notify.status)].into_iter().find_map(
             |(name, status)| {
                 let age = self.clock.now().since(status.borrow().oldest_pending?);
-                (age >= limit).then(|| format!("the stage {name} is {} s behind", age.as_secs()))
+                (age >= limit).then(|| format!("the {name} stage is {} s behind", age.as_secs()))
             },
         )
     }

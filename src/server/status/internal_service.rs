@@ -31,7 +31,7 @@ pub(crate) async fn submit(commands: &CommandIntake, operation: Operation) -> Re
 pub(crate) async fn create(commands: &CommandIntake, operation: Operation) -> Result<ObjectId, String> {
     match submit(commands, operation).await? {
         CommandOutput::Object(id) => Ok(id),
-        other => Err(format!("unexpected: {other:?}")),
+        other => Err(format!("unexpected result: {other:?}")),
     }
 }
 

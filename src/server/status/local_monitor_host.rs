@@ -11,14 +11,13 @@ use pd_base::time::Timestamp;
 use pd_channels::Proxy;
 use pd_channels::email::{Email, PlainMail as Mail};
 use pd_channels::http_client::{self, HttpClient};
-use pd_domain::channel::Provider;
 use pd_domain::command::{Operation, ServiceChange};
 use pd_domain::event::DedupKey;
 use pd_domain::id::{ObjectId, ServiceId};
 use pd_domain::incidents::state::State;
+use pd_domain::service::OWN_SERVICE;
 use pd_domain::subscriber::Subscriber;
 use pd_pipeline::ingest::{CommandIntake, EventIntake};
-use pd_pipeline::notify::metrics::Metrics;
 use pd_pipeline::notify::transport::Outcome;
 use pd_pipeline::self_monitor::outage_detector::OutageAlert;
 use pd_pipeline::self_monitor::rules::{Action, Bounds, HealthSample, StoreHealth};
@@ -32,10 +31,8 @@ use super::StatusSources;
 use super::internal_service::{self, Trigger};
 use crate::{Error, config};
 
-/// Name of the service for incidents about `pd` itself.
-const SERVICE: &str = "pd";
-const DESCRIPTION: &str = "pd itself: late work, failing providers, its store, disk, backups, certificate and clock. \
-    Disable this service to hear nothing of it.";
+const DESCRIPTION: &str = "Self-monitoring for pd: processing delays, provider failures, and store, disk, \
+    backup, certificate and clock problems. Disable this service to silence these alerts.";
 
 /// How long creating the service may delay the start.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -73,23 +70,23 @@ pub(crate) async fn ensure_service(
     ids: &dyn Ids,
     clock: &SharedClock,
 ) {
-    if state.account.is_none() || internal_service::find_integration(state, SERVICE).is_some() {
+    if state.account.is_none() || internal_service::find_integration(state, OWN_SERVICE).is_some() {
         return;
     }
     let made = within(&**clock, CREATE_TIMEOUT, create_service(commands, state, ids)).await;
     if let Err(reason) = made.unwrap_or_else(|| Err("timed out".to_owned())) {
-        tracing::warn!(reason, "cannot create the service `{SERVICE}`; the next start tries again");
+        tracing::warn!(reason, "cannot create the service `{OWN_SERVICE}`; will retry at the next startup");
     }
 }
 
 async fn create_service(commands: &CommandIntake, state: &State, ids: &dyn Ids) -> Result<(), String> {
-    let service = match internal_service::find_service(state, SERVICE) {
+    let service = match internal_service::find_service(state, OWN_SERVICE) {
         Some(service) => service.id,
         None => {
             let policies = || state.policies.values();
             let policy = policies().find(|policy| &*policy.name == "default").or_else(|| policies().next());
             let change = ServiceChange {
-                name: Some(SERVICE.into()),
+                name: Some(OWN_SERVICE.into()),
                 description: Some(Some(DESCRIPTION.into())),
                 escalation_policy: Some(policy.ok_or("there is no escalation policy")?.id),
                 ..ServiceChange::default()
@@ -99,12 +96,11 @@ async fn create_service(commands: &CommandIntake, state: &State, ids: &dyn Ids) 
             )
         }
     };
-    internal_service::add_integration(commands, ids, service, "pd watches itself").await
+    internal_service::add_integration(commands, ids, service, "Self-monitoring").await
 }
 
 pub(crate) struct LocalMonitorHost {
     sources: Arc<StatusSources>,
-    messages: Arc<Metrics>,
     events: EventIntake,
     store_health: watch::Receiver<StoreHealth>,
     http: HttpClient,
@@ -118,14 +114,13 @@ impl LocalMonitorHost {
         proxy: &Proxy,
         email: Option<Arc<Email>>,
         sources: Arc<StatusSources>,
-        messages: Arc<Metrics>,
         events: EventIntake,
         store_health: watch::Receiver<StoreHealth>,
     ) -> Result<Self, Error> {
         let clock = Arc::clone(&sources.clock);
         let http =
             HttpClient::new(TIMEOUT, proxy, clock).map_err(|error| Error::SelfMonitor(error.to_string()))?;
-        Ok(Self { sources, messages, events, store_health, http, email, settings })
+        Ok(Self { sources, events, store_health, http, email, settings })
     }
 
     /// Compares the clock with that of `[watch] clock_url`, for ever: regularly, and soon after it has jumped.
@@ -135,8 +130,8 @@ impl LocalMonitorHost {
             let asked = clock.now();
             match self.http.date(url.clone()).await {
                 Ok(Some(date)) => self.note_date(asked, Some(date)),
-                Ok(None) => tracing::warn!("the answer of `clock_url` has no date, or is from a cache"),
-                Err(error) => tracing::warn!(%error, "cannot compare the clock"),
+                Ok(None) => tracing::warn!("the response from `clock_url` is cached or has no Date header"),
+                Err(error) => tracing::warn!(%error, "cannot check for clock skew"),
             }
             let is_off = self.sources.outlook.borrow().clock_error >= Some(self.settings.clock);
             let (wall, began) = (clock.now(), clock.monotonic());
@@ -208,10 +203,6 @@ impl MonitorHost for LocalMonitorHost {
             age("incidents", self.sources.incidents.status.borrow().oldest_pending),
             age("notify", self.sources.notify.status.borrow().oldest_pending),
         ];
-        let shared = self.messages.counts().filter(|(it, _)| it.spec().provider == Provider::Shared);
-        let providers = shared.map(|(channel, counts)| {
-            (channel, counts.sent, counts.failed + counts.unknown + counts.postponed)
-        });
         let relays = self.email.as_ref().map(|email| email.relay_statuses()).unwrap_or_default();
         let state = Arc::clone(&self.sources.incidents.state.borrow());
         let disabled = state.subscribers().filter(|(_, it)| it.endpoint().is_disabled(now));
@@ -224,7 +215,7 @@ impl MonitorHost for LocalMonitorHost {
                 .find_map(|store| store.halt().filter(|halt| *halt != Halt::Replaced))
                 .map(|halt| halt.to_string()),
             stages,
-            providers: providers.collect(),
+            providers: self.sources.provider_counts(),
             relays: relays
                 .into_iter()
                 .map(|it| (it.relay, it.problem.map(|problem| problem.to_string())))
@@ -232,8 +223,10 @@ impl MonitorHost for LocalMonitorHost {
             blocked_providers: self.sources.transports.blocked(),
             disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
             failing: self.sources.store_problem(),
+            can_buffer: self.sources.can_buffer(),
             not_ready: self.sources.health().why_not.pop(),
             permanent_problem: self.sources.permanent_problem(),
+            delivery_problem: self.sources.delivery_problem(),
             peers: self.peer_downtimes(now),
             store: *self.store_health.borrow(),
             outlook: self.sources.outlook.borrow().clone(),
@@ -242,7 +235,7 @@ impl MonitorHost for LocalMonitorHost {
 
     fn last_triggered(&self, key: &str) -> Option<Timestamp> {
         let state = Arc::clone(&self.sources.incidents.state.borrow());
-        let integration = internal_service::find_integration(&state, SERVICE)?.id;
+        let integration = internal_service::find_integration(&state, OWN_SERVICE)?.id;
         let key = DedupKey::new(key);
         let number = state.open_alerts.get(&(integration, key.clone()))?;
         let incident = state.incidents.get(number)?;
@@ -255,8 +248,8 @@ impl MonitorHost for LocalMonitorHost {
         Box::pin(async move {
             let key = {
                 let state = self.sources.incidents.state.borrow();
-                internal_service::find_integration(&state, SERVICE)
-                    .ok_or("there is no service `pd` with an integration")?
+                internal_service::find_integration(&state, OWN_SERVICE)
+                    .ok_or("the `pd` service is missing or has no integration")?
                     .routing_key
             };
             let trigger = match action {

@@ -72,7 +72,7 @@ impl Collector for StatusCollector {
         let state = Arc::clone(&self.sources.incidents.state.borrow());
         let undone = process.stages.iter().map(|s| (s.name.as_str(), s.oldest_undone_seconds));
         let undone = undone.map(|(stage, age)| (vec![("stage", stage.to_owned())], ConstGauge::new(age)));
-        family(&mut encoder, "oldest_undone_seconds", "Age of the oldest work that is not done.", undone)?;
+        family(&mut encoder, "oldest_undone_seconds", "Age of the oldest unprocessed work.", undone)?;
         family(
             &mut encoder,
             "ready",
@@ -81,7 +81,7 @@ impl Collector for StatusCollector {
         )?;
         let made = self.sources.active_fault.borrow().as_ref().map(|made| made.kind().name().to_owned());
         let made = made.map(|kind| (vec![("drill", kind)], ConstGauge::new(1_u64)));
-        family(&mut encoder, "drill", "The fault that a drill injects at present.", made)?;
+        family(&mut encoder, "drill", "Fault currently injected by a drill.", made)?;
         let gauge = |value: fn(&Status) -> u64| {
             stages.iter().map(move |(stage, status)| {
                 (vec![("stage", (*stage).to_owned())], ConstGauge::new(value(status)))
@@ -95,53 +95,81 @@ impl Collector for StatusCollector {
         family(
             &mut encoder,
             "stage_waiting",
-            "Inputs that were read and are not decided yet.",
+            "Events, commands and other work that the stage has read but not yet processed.",
             gauge(|s| s.waiting as u64),
         )?;
-        family(&mut encoder, "stage_position", "The slot of the next entry.", gauge(|s| s.next.0))?;
+        family(
+            &mut encoder,
+            "stage_position",
+            "Position of the next entry in the stage's journal.",
+            gauge(|s| s.next.0),
+        )?;
         family(
             &mut encoder,
             "stage_stopped",
-            "Whether the stage needs an operator.",
+            "Whether the stage has stopped and needs operator attention.",
             gauge(|s| u64::from(s.stopped)),
         )?;
-        family(&mut encoder, "stage_appends", "Entries appended by this process.", counter(|s| s.appends))?;
-        family(&mut encoder, "stage_inputs", "Inputs decided by this process.", counter(|s| s.inputs))?;
+        family(
+            &mut encoder,
+            "stage_appends",
+            "Journal entries that this server has written for the stage.",
+            counter(|s| s.appends),
+        )?;
+        family(
+            &mut encoder,
+            "stage_inputs",
+            "Events, commands and other work that the stage has processed on this server.",
+            counter(|s| s.inputs),
+        )?;
         family(
             &mut encoder,
             "stage_poisoned",
-            "Inputs quarantined by this process.",
+            "Events and commands that this server quarantined because processing them failed.",
             counter(|s| s.poisoned),
         )?;
-        family(&mut encoder, "incidents", "Incidents outside the archive.", incidents(&state))?;
+        let buffer = process.buffer.clone().unwrap_or_default();
+        family(
+            &mut encoder,
+            "buffered_events",
+            "Events in this server's outage buffer that are waiting for replay.",
+            [(Labels::new(), ConstGauge::new(buffer.events))],
+        )?;
+        family(
+            &mut encoder,
+            "outage_pages",
+            "Outage pages that this server has sent.",
+            [(Labels::new(), ConstCounter::new(buffer.outage_pages))],
+        )?;
+        family(&mut encoder, "incidents", "Incidents not yet archived.", incidents(&state))?;
         family(
             &mut encoder,
             "incidents_opened",
-            "Incidents ever opened.",
+            "Total incidents opened.",
             [(Labels::new(), ConstCounter::new(state.incidents_total))],
         )?;
         family(
             &mut encoder,
             "quarantined",
-            "Inputs ever quarantined.",
+            "Events and commands quarantined by all servers.",
             [(Labels::new(), ConstCounter::new(state.quarantined_total))],
         )?;
         family(
             &mut encoder,
             "events_dropped",
-            "Events that event rules dropped.",
+            "Events dropped by event rules.",
             [(Labels::new(), ConstCounter::new(state.dropped_total))],
         )?;
         let heartbeats = heartbeats(&state);
         family(&mut encoder, "heartbeats", "Heartbeats by status.", heartbeats)?;
-        family(&mut encoder, "messages", "Messages that this process tried to send.", self.sent())?;
+        family(&mut encoder, "messages", "Messages that this process attempted to send.", self.sent())?;
         self.load(&process, &mut encoder)?;
         self.promise(&state, &mut encoder)?;
         self.outlook(&mut encoder)?;
         family(
             &mut encoder,
             "store_commits",
-            "Transactions of the doors' store.",
+            "Transactions committed to the store that holds incoming events.",
             (self.commits)().map(|commits| (Labels::new(), ConstCounter::new(commits))),
         )
     }
@@ -158,27 +186,32 @@ impl StatusCollector {
         for (name, help, value) in [
             (
                 "disk_free_bytes",
-                "Free space of the fullest disk with a store.",
+                "Free space on the fullest disk that holds a store.",
                 disk.map(|it| it.free as f64),
             ),
             (
                 "disk_reserve_bytes",
-                "Free space below which events are refused.",
+                "Free space threshold below which events are rejected.",
                 disk.map(|it| it.reserve as f64),
             ),
             (
                 "backup_last_success_timestamp_seconds",
-                "Time of the latest good backup; 0 if there is none.",
+                "Time of the last successful backup, or 0 if there is none.",
                 backups.map(|it| it.latest_at.map_or(0.0, seconds)),
             ),
             (
+                "backup_disk_free_bytes",
+                "Free space in the scheduled backup directory.",
+                backups.and_then(|backups| backups.disk_free).map(|bytes| bytes as f64),
+            ),
+            (
                 "certificate_expiry_timestamp_seconds",
-                "When the first of the server's certificates ends; 0 if one is missing.",
+                "Earliest expiry time of the server's certificates, or 0 if one is missing.",
                 first_end.map(seconds),
             ),
             (
                 "clock_error_seconds",
-                "How far the clock is at least from that of the machine it is compared with.",
+                "Lower bound on the clock skew relative to the reference host.",
                 outlook.clock_error.map(|error| error.as_secs_f64()),
             ),
         ] {
@@ -193,18 +226,18 @@ impl StatusCollector {
             counts.map(|(result, count)| (vec![("result", result.to_owned())], ConstCounter::new(count)))
         };
         let events = [("accepted", self.tally.accepted()), ("refused", self.tally.refused())];
-        let help = "Events that this process accepted, and requests that it told to try again later.";
+        let help = "Events that this server accepted, and event requests that it throttled.";
         family(encoder, "promise_events", help, by_result(events))?;
         let pages = {
             let mut counts = self.first_pages.lock();
             counts.update(state, self.sources.clock.now());
             [("in_time", counts.in_time), ("missed", counts.missed)]
         };
-        let help = "Urgent first pages of the whole installation, by whether a provider had them within 5 s.";
+        let help = "Initial pages for high-urgency incidents across all servers, by whether they reached a provider within 5 seconds.";
         family(encoder, "promise_first_pages", help, by_result(pages))?;
         let away = intake(&state.ledger, Span { start: Timestamp::EPOCH, end: Timestamp::MAX }).away;
         let away = [(Labels::new(), ConstGauge::new(away.as_secs_f64()))];
-        family(encoder, "promise_away_seconds", "All recorded time in which no process ran.", away)
+        family(encoder, "promise_away_seconds", "Total time during which no server was running.", away)
     }
 
     /// Metrics of the intake, of connections, and of background jobs.
@@ -214,44 +247,34 @@ impl StatusCollector {
         let count = |value: u64| [(Labels::new(), ConstCounter::new(value))];
         let pressure = u64::from(load.pressure == "busy") + 2 * u64::from(load.pressure == "overloaded");
         let pressure = [(Labels::new(), ConstGauge::new(pressure))];
-        family(encoder, "pressure", "0: none, 1: reads are limited, 2: overloaded.", pressure)?;
+        family(
+            encoder,
+            "pressure",
+            "Load level: 0 is normal, 1 is throttling reads, 2 is overloaded.",
+            pressure,
+        )?;
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let (waiting, most) = (load.waiting as f64, load.waiting_max as f64);
-        family(encoder, "events_waiting", "Events that wait to be stored.", one(waiting))?;
-        family(
-            encoder,
-            "events_waiting_max",
-            "Maximum of events that wait to be stored, at present.",
-            one(most),
-        )?;
+        family(encoder, "events_waiting", "Events waiting to be stored.", one(waiting))?;
+        family(encoder, "events_waiting_max", "Current limit on events waiting to be stored.", one(most))?;
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let (undone, most) = (load.undone as f64, load.undone_max as f64);
-        family(
-            encoder,
-            "events_undone",
-            "Events that are stored and that the stages have not processed.",
-            one(undone),
-        )?;
-        family(
-            encoder,
-            "events_undone_max",
-            "Maximum of events that are not processed, at present.",
-            one(most),
-        )?;
-        family(encoder, "events_refused", "Events refused because of overload.", count(load.refused))?;
-        let help = "Events that were not stored because their senders had stopped waiting.";
+        family(encoder, "events_undone", "Events stored but not yet processed.", one(undone))?;
+        family(encoder, "events_undone_max", "Current limit on unprocessed events.", one(most))?;
+        family(encoder, "events_refused", "Events rejected because of overload.", count(load.refused))?;
+        let help = "Events not stored because the client stopped waiting.";
         family(encoder, "events_given_up", help, count(load.dropped))?;
         let [open, most, refused] = self.sources.load.connections.counts();
         let gauge = |value: u64| [(Labels::new(), ConstGauge::new(value))];
         family(encoder, "connections", "Connected clients.", gauge(open))?;
-        family(encoder, "connections_max", "Maximum of connected clients.", gauge(most))?;
-        let help = "Clients that were refused because all connections were busy.";
+        family(encoder, "connections_max", "Maximum number of connected clients.", gauge(most))?;
+        let help = "Clients rejected because all connections were busy.";
         family(encoder, "connections_refused", help, count(refused))?;
         let appends = load.append_seconds.into_iter().flat_map(one);
-        family(encoder, "append_seconds", "Duration of an append, at present.", appends)?;
+        family(encoder, "append_seconds", "Current latency of journal writes.", appends)?;
         let steps =
             process.jobs.iter().map(|job| (vec![("job", job.name.clone())], ConstCounter::new(job.steps)));
-        family(encoder, "job_steps", "Steps of background jobs.", steps)
+        family(encoder, "job_steps", "Batches of work that each background job has completed.", steps)
     }
 
     fn sent(&self) -> impl Iterator<Item = (Labels<'static>, ConstCounter<u64>)> + '_ {

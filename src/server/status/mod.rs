@@ -1,13 +1,16 @@
 //! The status of this process, kept up to date for `GET /health`, `/status` and the metrics.
 
+mod failing_channels;
 mod health;
 pub(crate) mod internal_service;
 pub(crate) mod load;
 pub(crate) mod local_monitor_host;
 pub(crate) mod metrics;
+mod outages;
 pub(crate) mod peers;
 pub(crate) mod recorder;
 pub(crate) mod sign_of_life;
+pub(crate) mod unrecorded;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +22,10 @@ use pd_base::time::Timestamp;
 use pd_channels::Transports;
 use pd_domain::format;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_pipeline::buffer::Buffer;
 use pd_pipeline::drill::plan::InjectedFault;
 use pd_pipeline::incidents::Incidents;
+use pd_pipeline::notify::metrics::Metrics;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Statuses};
 use pd_pipeline::self_monitor::outlook::{Condition, Outlook};
@@ -33,6 +38,7 @@ use tokio_util::sync::CancellationToken;
 use super::stores::StoreKind;
 use crate::config::Config;
 use crate::startup::file_permissions::PrivateFiles;
+use crate::status::failing_channels::FailingChannels;
 use crate::status::load::Load;
 use crate::stores::clusters::Cluster;
 
@@ -45,6 +51,7 @@ pub(super) struct StatusSources {
     pub(super) notify: Handle<Notify>,
     /// Why no events are accepted.
     pub(super) intake_problem: watch::Receiver<Option<String>>,
+    pub(super) buffer: Option<Buffer>,
     pub(super) scheduled: watch::Receiver<Statuses>,
     pub(super) load: Load,
     pub(super) transports: Arc<Transports>,
@@ -62,6 +69,9 @@ pub(super) struct StatusSources {
     pub(super) epoch: watch::Receiver<Option<u32>>,
     /// When the current store errors or overdue work were first seen, in monotonic time.
     pub(super) stalled_since: Mutex<Option<Duration>>,
+    pub(super) messages: Arc<Metrics>,
+    pub(super) failing_channels: Mutex<FailingChannels>,
+    pub(super) accepting_since: Mutex<Option<Timestamp>>,
     /// The fault that a drill injects at present.
     pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
     /// Each part is kept up to date by the task that it is about.
@@ -84,7 +94,7 @@ impl StatusSources {
         let health = self.health();
         let late = stages.iter().filter(|stage| stage.oldest_undone_seconds > OVERDUE_SECONDS);
         let mut hints: Vec<String> = late
-            .map(|stage| format!("the stage {} is {:.0} s behind", stage.name, stage.oldest_undone_seconds))
+            .map(|stage| format!("the {} stage is {:.0} s behind", stage.name, stage.oldest_undone_seconds))
             .collect();
         hints.extend(self.problem.borrow().clone());
         hints.extend(self.reload_hint.borrow().clone());
@@ -96,6 +106,7 @@ impl StatusSources {
         );
         hints.extend(self.private_files.warnings());
         hints.extend(self.clock_hint());
+        hints.extend(self.buffer_hint());
         hints.extend(peers::namesake_hint(&self.peers.borrow(), &self.node));
         hints.extend(self.load.connections.hint(self.clock.monotonic()));
         for (_, condition) in self.outlook.borrow().conditions(&self.node, now) {
@@ -111,9 +122,11 @@ impl StatusSources {
             hints.dedup();
         }
         hints.retain(|hint| !health.why_not.contains(hint));
+        let accepting_since = self.accepting_since(now);
         Process {
             health,
-            accepts_events: self.accepts_events(),
+            accepts_events: accepting_since.is_some(),
+            accepting_since: accepting_since.map(Timestamp::to_iso_millis),
             has_exited: false,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             newest_format: format::NEWEST,
@@ -127,6 +140,7 @@ impl StatusSources {
             jobs: self.scheduled.borrow().iter().map(|(name, status)| job_status(name, status)).collect(),
             hints,
             safeguards: Some(self.safeguards()),
+            buffer: self.buffer.as_ref().map(Buffer::status),
         }
     }
 
@@ -143,6 +157,17 @@ impl StatusSources {
         }
     }
 
+    fn buffer_hint(&self) -> Option<String> {
+        let buffer = self.buffer.as_ref()?;
+        if let Some(error) = buffer.disk_error() {
+            return Some(format!("cannot write to the outage buffer: {error}"));
+        }
+        let needs_upgrade = buffer.settings().is_enabled
+            && !buffer.is_usable()
+            && buffer.last_known_state().account.is_some();
+        needs_upgrade.then(|| "the outage buffer is inactive until you run `pd store upgrade`".to_owned())
+    }
+
     /// A hint if the clock is so wrong that other processes go first.
     fn clock_hint(&self) -> Option<String> {
         let databases = self.kind.databases();
@@ -152,7 +177,7 @@ impl StatusSources {
         let side = if worst < 0 { "ahead of" } else { "behind" };
         (off > CLOCK_SKEW_MAX).then(|| {
             let off = off.as_secs_f64();
-            format!("this machine's clock is {off:.1} s {side} those of the store's nodes: other processes go first")
+            format!("this machine's clock is {off:.1} s {side} the database's: other servers take priority")
         })
     }
 
@@ -160,7 +185,7 @@ impl StatusSources {
     fn failed_jobs(&self) -> Vec<String> {
         let scheduled = self.scheduled.borrow();
         let failed = scheduled.iter().filter_map(|(job, status)| Some((job, status.failure.as_ref()?)));
-        failed.map(|(job, reason)| format!("{job} failed, and is tried again: {reason}")).collect()
+        failed.map(|(job, reason)| format!("{job} failed and will be retried: {reason}")).collect()
     }
 
     fn stores(&self, closed: Option<&String>) -> Vec<Store> {
@@ -198,6 +223,9 @@ impl StatusSources {
             publish.send_if_modified(|told| {
                 if told.health.ready != now.health.ready {
                     match now.health.why_not.first() {
+                        Some(reason) if self.can_buffer() && self.store_intake_outage().is_some() => {
+                            tracing::error!(reason, "this server can send only outage pages");
+                        }
                         Some(reason) => tracing::error!(reason, "this server cannot page"),
                         None => tracing::info!("ready to page"),
                     }
@@ -270,7 +298,9 @@ fn cassandra_status(store: &pd_store::cassandra::Store) -> Store {
         version: node.info.as_ref().map(|said| said.version.clone()),
         ahead_ms: node.info.as_ref().map(|said| said.ahead_ms),
     });
-    let has_quorum = report.margin().is_none_or(|margin| margin >= 0);
+    // A single node has no margin.
+    let is_any_up = report.nodes.is_empty() || report.nodes.iter().any(|node| node.info.is_some());
+    let has_quorum = is_any_up && report.margin().is_none_or(|margin| margin >= 0);
     let risk = store.risks(&report).next().map(|(node, risk)| format!("node {}: {risk}", node.address));
     Store {
         error: (!has_quorum).then(|| "too few nodes are reachable for a quorum".to_owned()),

@@ -30,6 +30,8 @@ const EXIT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A process whose last report is older is left out.
 const PEER_AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
+pub(crate) type Reports = Arc<Vec<ProcessReport>>;
+
 /// How this process shares work with others, and the health of its stores; both are kept up to date until the shutdown.
 pub(crate) fn peer_settings(
     clusters: Vec<Cluster>,
@@ -42,6 +44,8 @@ pub(crate) fn peer_settings(
     for cluster in &clusters {
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(watch_servers(cluster.clone())));
     }
+    // Tests that shift the server's clock cannot shift the database's.
+    let ignores_skew = cfg!(debug_assertions) && std::env::var_os("PD_TEST_IGNORE_CLOCK_SKEW").is_some();
     tokio::spawn(async move {
         while !shutdown.is_cancelled() {
             let open: Vec<_> = clusters.iter().filter_map(Cluster::database).collect();
@@ -50,6 +54,7 @@ pub(crate) fn peer_settings(
                 open.iter().filter_map(Database::cassandra).map(|store| store.report()).collect();
             let ahead = open.iter().filter_map(Database::ahead_ms);
             let skew = ahead.map(|ahead| Duration::from_millis(ahead.unsigned_abs())).max();
+            let skew = skew.filter(|_| !ignores_skew);
             let margin = reports.iter().filter_map(|report| report.margin()).min();
             let margin = margin.map(|margin| u32::try_from(margin).unwrap_or(0));
             publish_health.send_replace(StoreHealth { margin, skew });
@@ -58,8 +63,8 @@ pub(crate) fn peer_settings(
                 let new = *told != is_off;
                 if new && is_off {
                     tracing::error!(
-                        "this machine's clock differs from those of the store's nodes by more than {} s: other \
-                         processes go first",
+                        "this machine's clock differs from the database's by more than {} s: other servers take \
+                         priority",
                         CLOCK_SKEW_MAX.as_secs()
                     );
                 }
@@ -90,17 +95,11 @@ pub(crate) fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
     Timestamp::parse(&report.told_at).is_some_and(|at| now.since(at) < age_max)
 }
 
-/// The time of the latest report, if no process seems to run.
-fn silent_since(reports: &[ProcessReport], now: Timestamp) -> Option<Timestamp> {
-    let latest = reports.iter().filter_map(|report| Timestamp::parse(&report.told_at)).max();
-    latest.filter(|_| !reports.iter().any(|report| is_recent(report, now)))
-}
-
 /// A hint if another process runs under the name of this one.
 pub(super) fn namesake_hint(reports: &[ProcessReport], node: &str) -> Option<String> {
     let count = reports.iter().filter(|it| it.process.node == node).count();
     (count > 1).then(|| {
-        format!("{count} processes run as the node {node}: give each its own `node` in its configuration")
+        format!("{count} servers share the node name {node}: set a unique `node` in each configuration")
     })
 }
 
@@ -126,24 +125,25 @@ fn with_namesakes(
 }
 
 /// Publishes this process's status for the others, and reads theirs, until the shutdown. It is displayed, and shows
-/// when polling has to be taken over. `doors` is where the rows are. If no process ran when this one started,
-/// `away_since` gets the time of the last report. `refresh` asks for a read ahead of schedule.
+/// when polling has to be taken over. `doors` is where the rows are. `first_reports` gets the reports from
+/// before this process wrote its own. `refresh` asks for a read ahead of schedule.
 pub(crate) async fn exchange_status(
     doors: Cluster,
     mut me: watch::Receiver<Arc<Process>>,
-    (publish, away_since): (watch::Sender<Arc<Vec<ProcessReport>>>, oneshot::Sender<Timestamp>),
+    (publish, first_reports): (watch::Sender<Reports>, oneshot::Sender<Reports>),
     refresh: Arc<Notify>,
     clock: SharedClock,
     shutdown: CancellationToken,
 ) {
-    let (started_at, mut away_since) = (clock.now(), Some(away_since));
+    let mut first_reports = Some(first_reports);
     let mut told_at: Option<Duration> = None;
-    let mut was_ready = false;
+    let mut published_health = None;
     let mut presence: Option<Box<dyn Presence>> = None;
     let exchange = async {
         doors.opened().await;
         loop {
-            let is_ready = me.borrow().health.ready;
+            let health = me.borrow().health.clone();
+            let is_ready = health.ready;
             if let (None, Some(store)) = (&presence, doors.database()) {
                 presence = store.presence().await.ok();
             }
@@ -151,16 +151,14 @@ pub(crate) async fn exchange_status(
                 let (now, node) = (clock.monotonic(), me.borrow().node.clone());
                 // Before the row is overwritten, or another process with this name might never be seen.
                 read_reports(presence, &publish, &node, &clock).await;
-                if let Some((away_since, at)) =
-                    away_since.take().zip(silent_since(&publish.borrow(), started_at))
-                {
-                    let _ = away_since.send(at);
+                if let Some(first_reports) = first_reports.take() {
+                    let _ = first_reports.send(Arc::clone(&publish.borrow()));
                 }
-                if is_ready != was_ready
+                if published_health.as_ref() != Some(&health)
                     || told_at.is_none_or(|at| now.saturating_sub(at) >= PUBLISH_INTERVAL)
                 {
                     told_at = Some(now);
-                    was_ready = is_ready;
+                    published_health = Some(health);
                     let row = Process::clone(&me.borrow());
                     write_report(presence, row, clock.now()).await;
                     read_reports(presence, &publish, &node, &clock).await;
@@ -178,7 +176,13 @@ pub(crate) async fn exchange_status(
     if let Some(presence) = presence.as_deref() {
         // Without this report, the other servers would open an incident about a crash.
         let health = Health { ready: false, why_not: Vec::new() };
-        let row = Process { health, accepts_events: false, has_exited: true, ..Process::clone(&me.borrow()) };
+        let row = Process {
+            health,
+            accepts_events: false,
+            accepting_since: None,
+            has_exited: true,
+            ..Process::clone(&me.borrow())
+        };
         within(&*clock, EXIT_REPORT_TIMEOUT, write_report(presence, row, clock.now())).await;
     }
 }
@@ -188,7 +192,7 @@ async fn write_report(presence: &dyn Presence, mut row: Process, at: Timestamp) 
     row.jobs.clear();
     let text = serde_json::to_string(&row).expect("numbers and strings");
     if let Err(failure) = presence.report(&row.node, shared::ProcessReport { at, text }).await {
-        tracing::debug!(%failure, "cannot publish the status of this process");
+        tracing::debug!(%failure, "cannot publish this server's status");
     }
 }
 
@@ -200,7 +204,7 @@ async fn read_reports(
 ) {
     let rows = match presence.reports().await {
         Ok(rows) => rows,
-        Err(failure) => return tracing::debug!(%failure, "cannot read the status of the other processes"),
+        Err(failure) => return tracing::debug!(%failure, "cannot read the status of the other servers"),
     };
     let (now, known) = (clock.now(), Arc::clone(&publish.borrow()));
     let rows = rows.into_iter().filter(|row| row.at >= now.minus(PEER_AGE_MAX)).filter_map(|row| {

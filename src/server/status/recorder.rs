@@ -1,4 +1,4 @@
-//! Stores this process's activity, by a command once a minute if there was any.
+//! Stores this process's activity: counts once a minute if there are any, and outages as soon as they end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,38 +6,50 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use pd_api::TokenUses;
 use pd_api::deps::ActivityRecorder;
+use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
+use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::activity::{Activity, AwayCause, Lapse, LapseKind};
 use pd_domain::command::{Actor, Operation};
+use pd_domain::event::ellipsis;
 use pd_domain::incidents::state::State;
 use pd_domain::schedule::Span;
 use pd_pipeline::ingest::{CommandIntake, Tally};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use super::StatusSources;
+use super::outages::{self, OutageTracker};
+use super::peers::Reports;
 use super::sign_of_life::SignOfLife;
+use super::unrecorded::{Unrecorded, UnrecordedFile};
 
-const EVERY: Duration = Duration::from_secs(60);
+const RECORD_INTERVAL: Duration = Duration::from_secs(60);
+const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a report, or the shutdown, waits for the last record.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the end of an outage waits for the status of the other servers.
+const PEER_READ_TIMEOUT: Duration = Duration::from_secs(3);
+const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(3));
 const WAITING_MAX: usize = 64;
+const PENDING_LAPSES_MAX: usize = 100;
+const REASON_CHARS_MAX: usize = 300;
 
-/// How a process learns that the installation was away before it started.
+/// How a process learns that no server was running before it started.
 pub(crate) enum Predecessor {
     File(SignOfLife),
-    /// The last report of any process of a cluster, if none was running.
-    Reports(oneshot::Receiver<Timestamp>),
+    /// The status reports on a shared store, from before this process wrote its own.
+    Reports(oneshot::Receiver<Reports>),
 }
 
 pub(crate) struct Recorder {
     pub(crate) commands: CommandIntake,
-    pub(crate) incidents: watch::Receiver<Arc<State>>,
+    pub(crate) sources: Arc<StatusSources>,
+    pub(crate) refresh_peers: Arc<Notify>,
     pub(crate) tally: Arc<Tally>,
     pub(crate) token_uses: Arc<TokenUses>,
-    pub(crate) node: String,
-    pub(crate) clock: SharedClock,
     pub(crate) ids: SharedIds,
 }
 
@@ -58,14 +70,24 @@ impl ActivityRecorder for Handle {
     }
 }
 
+/// Recording blocks while the store is down, so observing runs in a second loop.
 struct Task {
     deps: Recorder,
+    pending: Mutex<Pending>,
+    /// Heartbeat checks wait only briefly for outages and rejected pings, so these are recorded ahead of schedule.
+    urgent: Notify,
+}
+
+#[derive(Default)]
+struct Pending {
     /// Accepted events that are in a record.
     accepted: u64,
+    /// Outages and failovers that are in no record yet.
+    lapses: Vec<Lapse>,
     /// A record without a result, and its idempotency key: it may be stored already.
     unconfirmed: Option<(Arc<str>, Activity)>,
-    /// Set once the time away is stored, so that a start that fails soon does not hide it.
-    sign_of_life: Option<SignOfLife>,
+    /// Whether even an empty record is stored, to find out if the store accepts writes again.
+    needs_write: bool,
 }
 
 impl Recorder {
@@ -73,102 +95,223 @@ impl Recorder {
     pub(crate) fn start(
         self,
         predecessor: Predecessor,
+        mut file: UnrecordedFile,
         stop: CancellationToken,
     ) -> (Handle, impl Future<Output = ()> + Send + use<>) {
         let (requests, asked) = mpsc::channel(WAITING_MAX);
-        let handle = Handle { requests, clock: Arc::clone(&self.clock) };
-        let started_at = self.clock.now();
-        let mut task = Task { deps: self, accepted: 0, unconfirmed: None, sign_of_life: None };
+        let clock = Arc::clone(&self.sources.clock);
+        let handle = Handle { requests, clock: Arc::clone(&clock) };
+        let started_at = clock.now();
+        let Unrecorded { unconfirmed, rejections } = file.saved().clone();
+        for lapse in rejections {
+            self.tally.restore(lapse);
+        }
+        let pending = Mutex::new(Pending { unconfirmed, ..Pending::default() });
+        let task = Task { deps: self, pending, urgent: Notify::new() };
         let run = async move {
-            stop.run_until_cancelled(task.run(predecessor, started_at, asked)).await;
-            let clock = Arc::clone(&task.deps.clock);
+            let mut sign_of_life = None;
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = task.record_regularly(predecessor, started_at, asked, &mut sign_of_life) => {}
+                () = task.observe(&mut file) => {}
+            }
             within(&*clock, CATCH_UP_TIMEOUT, task.record()).await;
-            task.sign_of_life.iter().for_each(|sign| sign.end(clock.now()));
+            file.save(task.unrecorded());
+            if let Some(sign) = sign_of_life {
+                sign.end(clock.now());
+            }
         };
         (handle, run)
     }
 }
 
 impl Task {
-    async fn run(
-        &mut self,
+    /// Sets `sign_of_life` once the downtime is stored, so that a start that fails soon does not hide it.
+    async fn record_regularly(
+        &self,
         predecessor: Predecessor,
         started_at: Timestamp,
         mut asked: mpsc::Receiver<oneshot::Sender<()>>,
+        sign_of_life: &mut Option<SignOfLife>,
     ) {
-        let Ok(state) =
-            self.deps.incidents.wait_for(|state| state.account.is_some()).await.map(|it| it.clone())
-        else {
+        let clock = &*self.deps.sources.clock;
+        let mut incidents = self.deps.sources.incidents.state.clone();
+        if incidents.wait_for(|state| state.account.is_some()).await.is_err() {
             return;
-        };
-        let recorded_until = state.ledger.covered.map(|covered| covered.end);
-        drop(state);
-        let (last_sign, mut sign_of_life) = match predecessor {
-            Predecessor::File(file) => {
-                (file.last().or(recorded_until.map(|at| (at, AwayCause::Unknown))), Some(file))
-            }
-            Predecessor::Reports(latest) => (latest.await.ok().map(|at| (at, AwayCause::Unknown)), None),
-        };
-        let away = last_sign.map(|(at, cause)| Lapse {
-            span: Span { start: at.max(recorded_until.unwrap_or(at)).min(started_at), end: started_at },
-            node: self.deps.node.as_str().into(),
-            kind: LapseKind::Away(cause),
-        });
-        if away.is_some() || recorded_until.is_none() {
-            self.prepare(Activity {
-                at: started_at,
-                lapses: away.into_iter().collect(),
-                ..Activity::default()
-            });
         }
+        let mut previous_sign = self.queue_downtime(predecessor, started_at).await;
+        let mut backoff = RETRY_BACKOFF;
         let mut waiting: Option<oneshot::Sender<()>> = None;
-        let mut is_confirmed = self.confirm().await;
         loop {
-            if is_confirmed && let Some(sign) = sign_of_life.take() {
-                sign.begin(self.deps.clock.now());
-                self.sign_of_life = Some(sign);
+            if let Some(sign) = sign_of_life {
+                sign.renew(clock.now());
+            }
+            let is_stored = self.record().await;
+            if is_stored && let Some(sign) = previous_sign.take() {
+                sign.begin(clock.now());
+                *sign_of_life = Some(sign);
             }
             drop(waiting.take());
-            waiting = within(&*self.deps.clock, EVERY, asked.recv()).await.flatten();
-            if asked.is_closed() {
-                return;
+            if is_stored {
+                backoff.reset();
+            } else {
+                clock.sleep(backoff.next_pause(&*self.deps.ids)).await;
             }
-            self.sign_of_life.iter().for_each(|sign| sign.renew(self.deps.clock.now()));
-            is_confirmed = self.record().await;
+            tokio::select! {
+                request = asked.recv() => match request {
+                    Some(request) => waiting = Some(request),
+                    None => return,
+                },
+                _ = within(clock, RECORD_INTERVAL, self.urgent.notified()) => {}
+            }
         }
+    }
+
+    /// Queues the time before this start in which no server ran.
+    async fn queue_downtime(&self, predecessor: Predecessor, started_at: Timestamp) -> Option<SignOfLife> {
+        let recorded_until = self.state().ledger.covered.map(|covered| covered.end);
+        let last_record = recorded_until.map(|at| (at, AwayCause::Unknown));
+        let (last_sign, file) = match predecessor {
+            Predecessor::File(file) => (file.last().or(last_record), Some(file)),
+            Predecessor::Reports(reports) => {
+                let reports = reports.await.unwrap_or_default();
+                let read_at = self.deps.sources.clock.now();
+                (
+                    outages::down_since(
+                        &reports,
+                        &self.deps.sources.node,
+                        Span { start: started_at, end: read_at },
+                    ),
+                    None,
+                )
+            }
+        };
+        if let Some((at, cause)) = last_sign {
+            let start = at.max(recorded_until.unwrap_or(at)).min(started_at);
+            self.queue(Span { start, end: started_at }, LapseKind::Away(cause));
+        }
+        file
+    }
+
+    /// Watches for outages and failovers, and saves the rejections that are not stored yet. Never returns.
+    async fn observe(&self, file: &mut UnrecordedFile) {
+        let sources = &self.deps.sources;
+        let mut tracker = OutageTracker::default();
+        let mut known_failovers = [None; 2];
+        loop {
+            sources.clock.sleep(OBSERVE_INTERVAL).await;
+            let is_accepting = sources.store_intake_outage().is_none();
+            if let Some((span, reason)) = tracker.observe(sources.clock.now(), sources.intake_outage()) {
+                self.queue_outage(span, &reason).await;
+            }
+            for (status, known) in
+                [&sources.incidents.status, &sources.notify.status].iter().zip(&mut known_failovers)
+            {
+                let latest = status.borrow().last_failover;
+                if let Some(span) = latest.filter(|_| latest != *known) {
+                    self.queue(span, LapseKind::Failover);
+                }
+                *known = latest;
+            }
+            // Only a successful write ends "writes are failing", and a load balancer sends no events until then.
+            let needs_write = !is_accepting && sources.has_only_failed_writes();
+            self.pending.lock().needs_write = needs_write;
+            if needs_write || (is_accepting && self.has_urgent_record()) {
+                self.urgent.notify_one();
+            }
+            file.save(self.unrecorded());
+        }
+    }
+
+    fn has_urgent_record(&self) -> bool {
+        let pending = self.pending.lock();
+        !pending.lapses.is_empty() || pending.unconfirmed.is_some() || self.deps.tally.has_rejected_pings()
+    }
+
+    async fn queue_outage(&self, span: Span, reason: &str) {
+        let sources = &self.deps.sources;
+        let mut peers = sources.peers.clone();
+        if sources.stores.are_shared() {
+            peers.mark_unchanged();
+            self.deps.refresh_peers.notify_one();
+            within(&*sources.clock, PEER_READ_TIMEOUT, peers.changed()).await;
+        }
+        let shared = outages::shared_part(span, &peers.borrow(), &sources.node);
+        // A new installation waits for its tables, but has no senders yet.
+        let founded_at = self.state().account.as_ref().map(|account| account.founded_at);
+        let is_new = founded_at.is_some_and(|at| at >= span.start);
+        if let Some(span) = shared.filter(|_| !is_new) {
+            self.queue(span, LapseKind::Unavailable { reason: ellipsis(reason, REASON_CHARS_MAX) });
+        }
+    }
+
+    fn queue(&self, span: Span, kind: LapseKind) {
+        let mut pending = self.pending.lock();
+        if pending.lapses.len() < PENDING_LAPSES_MAX {
+            pending.lapses.push(Lapse { span, node: self.deps.sources.node.as_str().into(), kind });
+        }
+    }
+
+    fn unrecorded(&self) -> Unrecorded {
+        let has_rejections = |(_, activity): &(Arc<str>, Activity)| {
+            activity.lapses.iter().any(|lapse| matches!(lapse.kind, LapseKind::Refused { .. }))
+        };
+        Unrecorded {
+            unconfirmed: self.pending.lock().unconfirmed.clone().filter(has_rejections),
+            rejections: self.deps.tally.pending_lapses(&self.deps.sources.node),
+        }
+    }
+
+    fn state(&self) -> Arc<State> {
+        Arc::clone(&self.deps.sources.incidents.state.borrow())
     }
 
     /// Returns whether nothing is left to store.
-    async fn record(&mut self) -> bool {
-        let state = Arc::clone(&self.deps.incidents.borrow());
-        if state.account.is_none() || !self.confirm().await {
+    async fn record(&self) -> bool {
+        if self.state().account.is_none() || !self.confirm().await {
             return false;
         }
-        let accepted = self.deps.tally.accepted();
-        let activity = Activity {
-            at: self.deps.clock.now(),
-            accepted: accepted - std::mem::replace(&mut self.accepted, accepted),
-            lapses: self.deps.tally.take_lapses(&self.deps.node),
-            token_uses: self.deps.token_uses.unrecorded(&state),
-        };
-        if activity != (Activity { at: activity.at, ..Activity::default() }) {
-            self.prepare(activity);
-        }
+        self.prepare();
         self.confirm().await
     }
 
-    fn prepare(&mut self, activity: Activity) {
-        self.unconfirmed = Some((self.deps.ids.uuid(activity.at).to_string().into(), activity));
+    /// Moves everything since the last record into a new one.
+    fn prepare(&self) {
+        let Recorder { sources, tally, token_uses, ids, .. } = &self.deps;
+        let state = self.state();
+        let mut pending = self.pending.lock();
+        let accepted = tally.accepted();
+        let mut activity = Activity {
+            at: sources.clock.now(),
+            accepted: accepted - std::mem::replace(&mut pending.accepted, accepted),
+            lapses: [std::mem::take(&mut pending.lapses), tally.take_lapses(&sources.node)].concat(),
+            token_uses: token_uses.unrecorded(&state),
+            rejected_pings: tally.take_rejected_pings(),
+            outage_pages: Vec::new(),
+        };
+        if !state.has_format_7() {
+            activity.restrict_to_format_6();
+        }
+        // The first record marks the time since which the counts are known, even if it is empty.
+        let is_empty = activity == Activity { at: activity.at, ..Activity::default() };
+        if !is_empty || pending.needs_write || state.ledger.covered.is_none() {
+            pending.unconfirmed = Some((ids.uuid(activity.at).to_string().into(), activity));
+        }
     }
 
     /// Submits the record that has no result yet; returns whether none is left.
-    async fn confirm(&mut self) -> bool {
-        let Some((key, activity)) = self.unconfirmed.clone() else { return true };
+    async fn confirm(&self) -> bool {
+        let Some((key, activity)) = self.pending.lock().unconfirmed.clone() else { return true };
         let operation = Operation::RecordActivity(Box::new(activity));
         match self.deps.commands.submit(Actor::SERVER, Some(key), operation).await {
-            Ok(_) => self.unconfirmed = None,
-            Err(error) => tracing::debug!(%error, "activity not recorded yet"),
+            Ok(_) => {
+                self.pending.lock().unconfirmed = None;
+                true
+            }
+            Err(error) => {
+                tracing::debug!(%error, "failed to record server activity; will retry");
+                false
+            }
         }
-        self.unconfirmed.is_none()
     }
 }

@@ -1,8 +1,8 @@
 //! Times the appends of journal stores, since background jobs yield to them. Until a store is open, its operations fail as
-//! unavailable. Drills can add latency, which is timed like any other.
+//! unavailable. Drills can add latency, which is timed like any other, or make every operation fail.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_pipeline::overload::Latency;
 use pd_store::journal::{
-    AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
+    AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
 use tokio::sync::watch;
 
@@ -23,24 +23,32 @@ pub(crate) struct AppendTimings {
     clock: SharedClock,
     // A lock rather than a task: it is held to record one number, and never across an await.
     stores: Arc<Mutex<BTreeMap<&'static str, Latency>>>,
-    injected: InjectedLatency,
+    injected: StoreFaults,
 }
 
-/// Latency that a drill adds to every append and read.
+/// What a drill does to this process's use of the store.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct InjectedLatency(Arc<AtomicU64>);
+pub(crate) struct StoreFaults {
+    /// Added to every append and read.
+    latency_ms: Arc<AtomicU64>,
+    is_down: Arc<AtomicBool>,
+}
 
-impl InjectedLatency {
-    pub(crate) fn set(&self, by: Duration) {
-        self.0.store(u64::try_from(by.as_millis()).unwrap_or(u64::MAX), Relaxed);
+impl StoreFaults {
+    pub(crate) fn set_latency(&self, by: Duration) {
+        self.latency_ms.store(u64::try_from(by.as_millis()).unwrap_or(u64::MAX), Relaxed);
     }
 
-    pub(crate) fn get(&self) -> Duration {
-        Duration::from_millis(self.0.load(Relaxed))
+    pub(crate) fn latency(&self) -> Duration {
+        Duration::from_millis(self.latency_ms.load(Relaxed))
+    }
+
+    pub(crate) fn set_down(&self, is_down: bool) {
+        self.is_down.store(is_down, Relaxed);
     }
 
     async fn delay(&self, clock: &SharedClock) {
-        let by = self.get();
+        let by = self.latency();
         if !by.is_zero() {
             clock.sleep(by).await;
         }
@@ -48,8 +56,8 @@ impl InjectedLatency {
 }
 
 impl AppendTimings {
-    pub(crate) fn new(clock: SharedClock, slow: InjectedLatency) -> Self {
-        Self { clock, stores: Arc::default(), injected: slow }
+    pub(crate) fn new(clock: SharedClock, injected: StoreFaults) -> Self {
+        Self { clock, stores: Arc::default(), injected }
     }
 
     /// Wraps a store that may not be open yet; its appends are timed under this name.
@@ -110,6 +118,9 @@ struct TimedJournal {
 
 impl TimedJournal {
     fn store(&self) -> Result<Arc<dyn JournalStore>, Error> {
+        if self.appends.injected.is_down.load(Relaxed) {
+            return Err(Error::unavailable("outage simulated by a drill", FailureKind::NotDone));
+        }
         self.store.borrow().store()
     }
 }
@@ -142,6 +153,18 @@ impl JournalStore for TimedJournal {
         Box::pin(async move {
             self.appends.injected.delay(&self.appends.clock).await;
             self.store()?.read(log, from, bytes_max).await
+        })
+    }
+
+    fn read_urgently<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move {
+            self.appends.injected.delay(&self.appends.clock).await;
+            self.store()?.read_urgently(log, from, bytes_max).await
         })
     }
 

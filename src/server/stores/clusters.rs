@@ -207,7 +207,9 @@ async fn wait_until_open(mut store: watch::Receiver<OpenState<Database>>) -> Res
     match store.wait_for(ended).await.as_deref() {
         Ok(OpenState::Open(store)) => Ok(store.clone()),
         Ok(OpenState::Unusable(reason)) => Err(away(false, reason)),
-        Ok(OpenState::Pending | OpenState::Retrying(_)) | Err(_) => Err(away(true, "the process ends")),
+        Ok(OpenState::Pending | OpenState::Retrying(_)) | Err(_) => {
+            Err(away(true, "the server is shutting down"))
+        }
     }
 }
 

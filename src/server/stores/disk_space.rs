@@ -88,8 +88,8 @@ pub(crate) async fn watch_disk(
             let new = told.is_some() != closed.is_some();
             if new {
                 match &closed {
-                    Some(reason) => tracing::error!(reason, "events are refused"),
-                    None => tracing::info!("events are accepted again"),
+                    Some(reason) => tracing::error!(reason, "rejecting events"),
+                    None => tracing::info!("accepting events again"),
                 }
             }
             let changed = *told != closed;
@@ -103,7 +103,7 @@ pub(crate) async fn watch_disk(
 fn nearly_full(space: Space, reserve: u64) -> Option<String> {
     (space.free() < reserve).then(|| {
         format!(
-            "the disk is nearly full: {} MiB are free, and {} MiB are kept for pages; free some space",
+            "the disk is nearly full ({} MiB free, {} MiB reserved for paging): free some space",
             space.free() >> 20,
             reserve >> 20
         )

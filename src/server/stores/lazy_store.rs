@@ -81,20 +81,20 @@ pub(crate) async fn open_with_retries<T, F>(
         let Some(attempted) = attempted else { return };
         let failed = match attempted {
             Some(Ok(store)) => {
-                tracing::info!(store = name, "the store is open");
+                tracing::info!(store = name, "store opened");
                 publish.send_replace(OpenState::Open(store));
                 return;
             }
             Some(Err(failed)) => failed,
-            None => OpenFailure { retry: true, reason: format!("{name} did not answer in time") },
+            None => OpenFailure { retry: true, reason: format!("{name} did not respond in time") },
         };
         let reason: Arc<str> = Arc::from(failed.reason);
         if !failed.retry {
-            tracing::error!(store = name, %reason, "the store cannot be used");
+            tracing::error!(store = name, %reason, "cannot use the store");
             publish.send_replace(OpenState::Unusable(reason));
             return;
         }
-        tracing::warn!(store = name, %reason, "the store cannot be opened yet; trying again");
+        tracing::warn!(store = name, %reason, "cannot open the store yet; retrying");
         publish.send_replace(OpenState::Retrying(reason));
         if shutdown.run_until_cancelled(clock.sleep(backoff.next_pause(&*ids))).await.is_none() {
             return;
@@ -109,6 +109,10 @@ impl Archive for LazyArchive {
 
     fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
         Box::pin(async move { self.store()?.get(number).await })
+    }
+
+    fn get_latest(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        Box::pin(async move { self.store()?.get_latest(number).await })
     }
 
     fn by_key<'a>(

@@ -4,6 +4,7 @@ pub(crate) mod append_timings;
 pub(crate) mod clusters;
 pub(crate) mod disk_space;
 pub(crate) mod lazy_store;
+pub(crate) mod outage_buffer;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -31,6 +32,12 @@ pub enum Error {
     Journal { path: PathBuf, reason: pd_store::sqlite::journal::OpenError },
     #[error("cannot open the archive {}: {reason}", path.display())]
     Archive { path: PathBuf, reason: pd_store::sqlite::archive::OpenError },
+    #[error(
+        "cannot open the outage buffer {}: {reason}; to start without it, move the file away, which discards any events \
+         in it",
+        path.display()
+    )]
+    Buffer { path: PathBuf, reason: String },
     #[error(transparent)]
     NotAFile(#[from] NotAFile),
     #[error("{0}")]
@@ -45,7 +52,8 @@ pub enum Error {
     Unreadable(#[from] pd_store::journal::Error),
     /// Files belong to one process, databases to many.
     #[error(
-        "[store] mixes a file ({file}) and a cluster ({cluster}): use files for all of doors, incidents, notify and archive, or clusters for all"
+        "[store] mixes SQLite ({file}) and a database cluster ({cluster}): doors, incidents, notify and archive \
+         must all use SQLite or all use clusters"
     )]
     Mixed { file: &'static str, cluster: &'static str },
 }
@@ -176,12 +184,12 @@ pub(crate) fn check_settings(urls: &Urls) -> Result<(), Error> {
 
 /// Aborts the process, as after a failed sync of the journals: what the disk holds is unknown until it is opened again.
 fn end(reason: &str) {
-    tracing::error!(reason, "this process must end");
+    tracing::error!(reason, "fatal error; exiting");
     std::process::abort();
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is a cluster, and this works only on SQLite files or on PostgreSQL")]
+#[error("`{0}` is a Cassandra cluster, but this operation supports only SQLite and PostgreSQL")]
 pub struct NotAFile(String);
 
 /// The file of a journal store.

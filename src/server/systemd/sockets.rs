@@ -102,7 +102,8 @@ impl Sockets {
         let (listener, name) = (bound?, stored_name(address));
         let store = [NotifyState::FdStore, NotifyState::FdName(&name)];
         if let Err(error) = sd_notify::notify_with_fds(&store, &[listener.as_fd()]) {
-            tracing::warn!(%error, "systemd does not keep the socket: a restart will refuse senders for a moment");
+            tracing::warn!(%error, "cannot store the socket with systemd; connections will be refused briefly \
+                during a restart");
         }
         Ok(vec![listener])
     }

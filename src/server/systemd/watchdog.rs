@@ -58,7 +58,7 @@ impl Loops {
             self.clock.sleep(every * 2).await;
             match self.take_stalled().as_slice() {
                 [] => super::notify(NotifyState::Watchdog),
-                stalled => tracing::error!(?stalled, "loops stand still: the watchdog is not fed"),
+                stalled => tracing::error!(?stalled, "event loop stalled; skipping watchdog ping"),
             }
         }
     }

@@ -3,7 +3,7 @@
 use pd_base::time::Timestamp;
 use pd_domain::event::DedupKey;
 use pd_domain::id::{IncidentNumber, ServiceId, UserId};
-use pd_domain::incident::{ClosedIncident, Incident, LogEntry, Status};
+use pd_domain::incident::{ClosedIncident, Incident, Status};
 use pd_domain::user::Urgency;
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +33,7 @@ impl Facets {
         let Status::Resolved { at, .. } = incident.status else {
             let status = incident.status.as_str();
             return Err(Error::Invalid(format!(
-                "incident {} is {status}: only resolved incidents are archived",
+                "incident {} is {status}: only resolved incidents can be archived",
                 incident.number
             )));
         };
@@ -58,11 +58,8 @@ fn keys(incident: &Incident) -> Vec<DedupKey> {
     keys
 }
 
-/// Assignments end with the incident, so past ones come from the timeline.
 fn users(incident: &Incident) -> Vec<UserId> {
-    let mut users: Vec<UserId> = incident.assignments.iter().map(|assignment| assignment.user).collect();
-    let named = incident.timeline.iter().flat_map(LogEntry::users);
-    users.extend(named.filter(|(_, responsible)| *responsible).map(|(user, _)| user));
+    let mut users: Vec<UserId> = incident.participants().collect();
     users.sort();
     users.dedup();
     users

@@ -42,6 +42,11 @@ pub trait Archive: Send + Sync + 'static {
 
     fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>>;
 
+    /// As [`Self::get`], which may lag a moment behind what another process has replaced. This does not.
+    fn get_latest(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        self.get(number)
+    }
+
     /// Incidents with this incident key or dedup key of an alert, newest first, at most `max`.
     fn by_key<'a>(
         &'a self,

@@ -105,7 +105,7 @@ impl Caller {
         match within(clock, CALL_MAX, work).await {
             Some(answer) => answer,
             None => Err(Failure {
-                reason: format!("no answer within {} s", CALL_MAX.as_secs()),
+                reason: format!("no response within {} s", CALL_MAX.as_secs()),
                 kind: if kind == StatementKind::Write { FailureKind::Unknown } else { FailureKind::NotDone },
                 retryable: true,
             }),

@@ -29,7 +29,7 @@ pub enum OpenError {
     #[error("cannot reach {store}: {reason}")]
     Unreachable { store: String, reason: String },
     /// The preferred datacenter has no node.
-    #[error("{store} has no datacenter of this name; it has {}", known.join(", "))]
+    #[error("{store}: datacenter not found; available datacenters: {}", known.join(", "))]
     NoDatacenter {
         store: String,
         /// The datacenters that exist.
@@ -43,9 +43,9 @@ pub enum OpenError {
     OtherSchema { store: String, difference: String },
     /// Its nodes acknowledge a write before it is on disk, whatever their commit log does.
     #[error(
-        "{store}: the keyspace `{keyspace}` has durable_writes = false: its writes skip the commit log and are lost in \
-         a power failure; run `ALTER KEYSPACE {keyspace} WITH durable_writes = true` in cqlsh, or allow it by commitlog_sync = \
-         \"any\" in [store.cassandra]"
+        "{store}: keyspace `{keyspace}` has durable_writes = false, so writes skip the commit log and can be \
+         lost in a power failure; run `ALTER KEYSPACE {keyspace} WITH durable_writes = true` in cqlsh, or accept \
+         the risk with commitlog_sync = \"any\" in [store.cassandra]"
     )]
     Volatile { store: String, keyspace: String },
     /// A node is unsafe.
@@ -105,10 +105,13 @@ const AUTH_UNAVAILABLE: &str = "Unable to perform auth";
 const EXPLANATIONS: &[(&str, &str)] = &[
     (
         "SessionBuilder::user",
-        "Cassandra requires a login: set `username` and `password_file` in [store.cassandra]",
+        "Cassandra requires authentication: set `username` and `password_file` in [store.cassandra]",
     ),
     ("password are incorrect", "wrong username or password: check [store.cassandra]"),
-    (AUTH_UNAVAILABLE, "Cassandra cannot check the login, because too few replicas of `system_auth` are up"),
+    (
+        AUTH_UNAVAILABLE,
+        "Cassandra cannot authenticate clients because too few replicas of `system_auth` are up",
+    ),
     (
         "not valid for name",
         "a node's TLS certificate does not list its IP address: add it as a subject alternative name",

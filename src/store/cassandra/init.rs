@@ -84,7 +84,7 @@ impl FromStr for Replication {
 
     /// Reads `dc1=2,dc2=2,dc3=1`.
     fn from_str(text: &str) -> Result<Self, String> {
-        const EXPECTED: &str = "expected datacenters with their replicas, such as dc1=2,dc2=2,dc3=1";
+        const EXPECTED: &str = "expected datacenters with replica counts, such as dc1=2,dc2=2,dc3=1";
         let mut counts = BTreeMap::new();
         for part in text.split(',') {
             let (name, count) = part.split_once('=').ok_or(EXPECTED)?;
@@ -94,7 +94,7 @@ impl FromStr for Replication {
                 return Err(EXPECTED.to_owned());
             }
             if counts.insert(name.to_owned(), count).is_some() {
-                return Err(format!("the datacenter `{name}` is named twice"));
+                return Err(format!("datacenter `{name}` is listed twice"));
             }
         }
         Ok(Self(counts))
@@ -118,7 +118,7 @@ pub enum InitError {
     #[error("the keyspace `{keyspace}` exists and {difference}: nothing was changed")]
     OtherTables { keyspace: String, difference: String },
     /// The datacenter does not exist, or has fewer nodes than replicas.
-    #[error("{count} replicas in `{datacenter}`, which has {nodes} nodes")]
+    #[error("cannot place {count} replicas in `{datacenter}`, which has only {nodes} nodes")]
     TooFewNodes { datacenter: String, count: usize, nodes: usize },
     #[error("cannot create the keyspace: {0}")]
     Failed(String),
@@ -259,7 +259,7 @@ fn foreign(present: &Present) -> Option<String> {
 /// Describes a table whose columns are not those of this release.
 pub(super) fn altered(present: &Present) -> Option<String> {
     let differs = |table: &&Table| present.get(table.name).is_some_and(|columns| *columns != table.listed());
-    TABLES.iter().find(differs).map(|table| format!("its table `{}` has other columns", table.name))
+    TABLES.iter().find(differs).map(|table| format!("its table `{}` has different columns", table.name))
 }
 
 /// The name of a table that is missing.

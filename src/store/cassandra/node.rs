@@ -73,14 +73,14 @@ impl fmt::Display for Risk {
             Self::Scylla => f.write_str("ScyllaDB is not supported: use Apache Cassandra or PostgreSQL"),
             Self::TooOld { version } => write!(
                 f,
-                "Cassandra {version} is too old: expected 4.1.6 or later, or 5.0 or later; earlier ones can bring \
-                 deleted rows back"
+                "Cassandra {version} is too old: use 4.1.6 or later, or 5.0 or later; earlier versions can \
+                 resurrect deleted rows"
             ),
             Self::Periodic { commitlog_sync } => write!(
                 f,
-                "its commitlog_sync is `{commitlog_sync}`: it acknowledges writes before they are on disk; set it to \
-                 `batch` in cassandra.yaml and remove `commitlog_sync_period`, or allow it by commitlog_sync = \"any\" in \
-                 [store.cassandra]"
+                "commitlog_sync is `{commitlog_sync}`, so writes are acknowledged before they reach the disk; \
+                 set it to `batch` in cassandra.yaml and remove `commitlog_sync_period`, or accept the risk with \
+                 commitlog_sync = \"any\" in [store.cassandra]"
             ),
         }
     }

@@ -240,11 +240,14 @@ fn warn_about_nodes(report: &Report) {
             Some(said) if said.paxos != "v2" => tracing::warn!(
                 node = node.address,
                 paxos_variant = said.paxos,
-                "set `paxos_variant: v2` in cassandra.yaml: an append then takes two round trips less"
+                "set `paxos_variant: v2` in cassandra.yaml to save two round trips per append"
             ),
             Some(_) => {}
             None => {
-                tracing::warn!(node = node.address, "this node does not answer; it is checked when it does")
+                tracing::warn!(
+                    node = node.address,
+                    "node is not responding; it will be checked when it is back"
+                )
             }
         }
     }

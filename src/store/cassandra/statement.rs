@@ -47,7 +47,7 @@ impl Answer {
     /// The row that a conditional statement returns if it was not applied; `None`: it was. The columns depend on which.
     pub(crate) fn refused(&self) -> Result<Option<Columns>, Failure> {
         let row =
-            self.0.as_ref().ok_or_else(|| Failure::unreadable("a conditional write without an answer"))?;
+            self.0.as_ref().ok_or_else(|| Failure::unreadable("a conditional write returned no result"))?;
         let names: Vec<String> = row.column_specs().iter().map(|spec| spec.name().to_owned()).collect();
         let values = row.first_row::<scylla::value::Row>().map_err(Failure::unreadable)?.columns;
         let columns = Columns(names.into_iter().zip(values).collect());
@@ -55,7 +55,7 @@ impl Answer {
         match applied {
             Some(true) => Ok(None),
             Some(false) => Ok(Some(columns)),
-            None => Err(Failure::unreadable("a conditional write that does not say whether it was applied")),
+            None => Err(Failure::unreadable("a conditional write did not report whether it was applied")),
         }
     }
 }
@@ -77,7 +77,7 @@ pub(crate) fn column<'a, T>(
     name: &str,
     read: impl FnOnce(&'a scylla::value::CqlValue) -> Option<T>,
 ) -> Result<T, Failure> {
-    row.get(name).and_then(read).ok_or_else(|| Failure::unreadable(format!("a row without its `{name}`")))
+    row.get(name).and_then(read).ok_or_else(|| Failure::unreadable(format!("row is missing column `{name}`")))
 }
 
 fn strict_batch(statements: Vec<PreparedStatement>) -> Batch {

@@ -156,13 +156,13 @@ pub enum FailureKind {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Error {
     /// The store cannot be reached or does not answer in time: retry.
-    #[error("the store is not available: {reason}")]
+    #[error("the store is unavailable: {reason}")]
     Unavailable { reason: String, kind: FailureKind },
     /// The disk is full or read-only; nothing was written. Reads still work.
-    #[error("the store cannot write: {reason}")]
+    #[error("cannot write to the store: {reason}")]
     NoSpace { reason: String },
     /// The entry is larger than [`ENTRY_BYTES_MAX`], or the slot is not the next one: a bug in the caller.
-    #[error("not a valid operation: {0}")]
+    #[error("invalid operation: {0}")]
     Invalid(String),
     /// What was read is not what was written.
     #[error("the store is damaged: {0}")]
@@ -206,6 +206,17 @@ pub trait JournalStore: Send + Sync + 'static {
         from: Seq,
         bytes_max: usize,
     ) -> BoxFuture<'a, Result<ReadResult, Error>>;
+
+    /// Like [`read`](Self::read), for a caller that a client waits for. It takes one round trip, even on a store where
+    /// `read` first checks with a cheaper query whether anything is new.
+    fn read_urgently<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        self.read(log, from, bytes_max)
+    }
 
     /// The entry in a slot; `None` if it is truncated or not written yet.
     fn entry<'a>(&'a self, log: &'a JournalName, at: Seq) -> BoxFuture<'a, Result<Option<Entry>, Error>> {

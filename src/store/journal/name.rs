@@ -33,7 +33,7 @@ pub enum DoorJournal {
 pub struct JournalName(Arc<str>);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not the name of a journal: expected 1 to 100 of a-z, 0-9, `-` and `/`")]
+#[error("`{0}` is not a valid journal name: expected 1 to 100 characters (a-z, 0-9, `-` and `/`)")]
 pub struct InvalidJournalName(String);
 
 impl JournalName {

@@ -7,7 +7,7 @@ pub fn check_size(what: &str, bytes: usize) -> Result<(), Error> {
     if bytes <= ENTRY_BYTES_MAX {
         return Ok(());
     }
-    Err(Error::Invalid(format!("the {what} has {bytes} bytes, more than the {ENTRY_BYTES_MAX} allowed")))
+    Err(Error::Invalid(format!("the {what} is {bytes} bytes (maximum {ENTRY_BYTES_MAX})")))
 }
 
 /// Checks that an empty journal with this extent can start at `first`.
@@ -15,12 +15,12 @@ pub(crate) fn check_start(log: &JournalName, extent: Extent, first: Seq) -> Resu
     let Extent { first: begun, next, closed, .. } = extent;
     if !first.0.is_multiple_of(SEGMENT_SLOTS) {
         return Err(Error::Invalid(format!(
-            "{first} is not the first slot of a segment: {log} cannot begin there"
+            "{log} cannot start at {first}, which is not the first slot of a segment"
         )));
     }
     if closed || begun < next || next > first {
         let state = if closed { "is closed" } else { "is not empty" };
-        return Err(Error::Invalid(format!("{log} {state}: it cannot begin at {first}")));
+        return Err(Error::Invalid(format!("{log} {state} and cannot start at {first}")));
     }
     Ok(())
 }
@@ -30,7 +30,7 @@ pub fn check_sealed(log: &JournalName, sealed: &Snapshot, again: &Snapshot) -> R
     if (sealed.parts, sealed.digest) == (again.parts, again.digest) {
         return Ok(());
     }
-    Err(Error::Invalid(format!("another snapshot of {log} at {} is sealed", again.at)))
+    Err(Error::Invalid(format!("a different snapshot of {log} at {} is already sealed", again.at)))
 }
 
 /// Checks that `put` of its parts are enough to seal a snapshot.
@@ -39,15 +39,15 @@ pub fn check_parts(log: &JournalName, snapshot: &Snapshot, put: u32) -> Result<(
     if *parts > 0 && put >= *parts {
         return Ok(());
     }
-    Err(Error::Invalid(format!("the snapshot of {log} at {at} has {put} of {parts} parts")))
+    Err(Error::Invalid(format!("the snapshot of {log} at {at} has only {put} of {parts} parts")))
 }
 
 pub fn other_part(log: &JournalName, at: Seq, part: u32) -> Error {
-    Error::Invalid(format!("the snapshot of {log} at {at} is sealed with another part {part}"))
+    Error::Invalid(format!("the snapshot of {log} at {at} is already sealed with a different part {part}"))
 }
 
 pub fn not_next(log: &JournalName, at: Seq, next: Seq) -> Error {
-    Error::Invalid(format!("slot {at} of {log} is not the next one, which is {next}"))
+    Error::Invalid(format!("cannot append to {log} at slot {at}: the next slot is {next}"))
 }
 
 pub fn not_closed(log: &JournalName) -> Error {

@@ -25,7 +25,7 @@ pub struct StoreMarker {
 /// Why a store must not be served.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum StoreUnusable {
-    #[error("this installation was moved to {} at {}: configure that as [store]", .0.stores.join(", "), .0.at)]
+    #[error("this installation was moved to {} at {}: update [store] to point there", .0.stores.join(", "), .0.at)]
     Moved(StoreMarker),
     #[error("{}", .0.describe_unfinished())]
     Unfinished(StoreMarker),
@@ -35,17 +35,17 @@ impl StoreMarker {
     fn describe_unfinished(&self) -> String {
         let at = &self.at;
         if self.is_restore {
-            return format!("the restore that started at {at} is not finished: run `pd restore` again");
+            return format!("the restore that started at {at} did not finish: run `pd restore` again");
         }
         let source = self.stores.join(", ");
-        format!("the copy from {source} that was begun at {at} is not finished: run `pd store copy` again")
+        format!("the copy from {source} that started at {at} did not finish: run `pd store copy` again")
     }
 
     /// `None` if the marker was never set.
     pub async fn read(journal: &dyn JournalStore, mark: &JournalName) -> Result<Option<Self>, Error> {
         let Some(entry) = journal.entry(mark, Seq::FIRST).await? else { return Ok(None) };
         let read = serde_json::from_slice(&entry.body);
-        read.map(Some).map_err(|error| Error::Damaged(format!("the marker in journal {mark}: {error}")))
+        read.map(Some).map_err(|error| Error::Damaged(format!("invalid marker in journal {mark}: {error}")))
     }
 
     /// Sets the marker unless there is one: that one stays.

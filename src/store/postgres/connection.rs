@@ -104,7 +104,7 @@ impl Connector {
         let timeout = url.connect_timeout.unwrap_or(CONNECT_MAX);
         let connected = within(&*self.clock, timeout, config.connect(self.tls.clone())).await;
         let silent =
-            || Failure::new(format!("no answer within {} s", timeout.as_secs()), NotDone, Cause::Stalled);
+            || Failure::new(format!("no response within {} s", timeout.as_secs()), NotDone, Cause::Stalled);
         let (client, socket) = connected.ok_or_else(silent)?.map_err(|error| Failure::of(&error, NotDone))?;
         let (clock, begin) = (Arc::clone(&self.clock), Arc::clone(&self.begin));
         let mut connection = Connection { client, driver: Box::new(socket), clock, begin };

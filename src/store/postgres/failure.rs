@@ -14,7 +14,7 @@ pub enum OpenError {
     /// No host is a primary that lets us write.
     #[error("cannot reach {store}: {reason}")]
     Unreachable { store: String, reason: String },
-    #[error("{0} has no tables of pd that this role may use: run `pd store init`")]
+    #[error("{0} has no pd tables that this role can access: run `pd store init`")]
     NoSchema(String),
     /// It answers, but must not be relied on, or refuses what is needed.
     #[error("{store}: {reason}")]
@@ -70,7 +70,11 @@ impl Failure {
     }
 
     pub(super) fn stalled(kind: FailureKind) -> Self {
-        Self::new("no commit in time: it is frozen or deposed, or waits for a standby", kind, Cause::Stalled)
+        Self::new(
+            "commit timed out: the primary is hung, was demoted, or is waiting for a standby",
+            kind,
+            Cause::Stalled,
+        )
     }
 
     pub(super) fn while_opening(self, store: String) -> OpenError {

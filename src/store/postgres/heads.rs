@@ -26,14 +26,14 @@ impl Head {
     /// last entry has now.
     pub(super) fn loss(&self, later: &Self, in_last_slot: Option<Uuid>) -> Option<String> {
         if later.next < self.next {
-            return Some(format!("had reached entry {} and now ends at {}", self.next, later.next));
+            return Some(format!("had reached entry {} but now ends at {}", self.next, later.next));
         }
         let found = if later.next == self.next { Some(later.last) } else { in_last_slot };
         if found.is_some_and(|id| id != self.last) {
-            return Some(format!("has other entries before {} than it had", self.next));
+            return Some(format!("now has different entries before {}", self.next));
         }
         (self.closed && (!later.closed || later.next != self.next))
-            .then(|| "was closed and is open again".to_owned())
+            .then(|| "was closed but is open again".to_owned())
     }
 }
 

@@ -142,7 +142,7 @@ impl PostgresJournalStore {
             None => (Head::default(), None, 0),
         };
         if let Some(loss) = proven.loss(&head, in_last_slot) {
-            return Err(self.store.report_loss(format!("the journal {log} {loss}")).await);
+            return Err(self.store.report_loss(format!("journal {log} {loss}")).await);
         }
         self.proven.advance(log, head);
         let entries = rows.iter().filter_map(|row| entry_of(row).transpose()).collect::<Result<_, _>>()?;
@@ -206,7 +206,7 @@ impl JournalStore for PostgresJournalStore {
             self.store.probe().await?;
             self.store.check_running()?;
             Err(Error::unavailable(
-                format!("slot {at} of {log} refuses an entry and is empty"),
+                format!("slot {at} of {log} is empty but rejected a write"),
                 FailureKind::NotDone,
             ))
         })
@@ -222,6 +222,17 @@ impl JournalStore for PostgresJournalStore {
             if let Some(known) = self.recall(log, from, bytes_max).await? {
                 return Ok(known);
             }
+            self.read_urgently(log, from, bytes_max).await
+        })
+    }
+
+    fn read_urgently<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move {
             let (extent, entries) =
                 self.read_proven(log, from, bytes_max.max(1), Mutant::ReadWithoutFence).await?;
             Ok(if from < extent.first {

@@ -68,7 +68,7 @@ impl Primary {
         self.link.send_if_modified(|link| {
             let is_current = matches!(link, Link::Found(current) if Arc::ptr_eq(current, pool));
             if is_current {
-                tracing::warn!(reason = failure.reason, "leaving the database's primary");
+                tracing::warn!(reason = failure.reason, "disconnecting from the database primary");
                 *link = next;
             }
             is_current
@@ -93,7 +93,7 @@ impl Primary {
                 if was_away {
                     tracing::info!(
                         host = self.connector.access.url.host_name(host),
-                        "found the database's primary"
+                        "connected to the database primary"
                     );
                 }
                 *search = Search { pauses: SEARCH_PAUSES, not_before: Duration::ZERO };

@@ -41,7 +41,7 @@ impl Report {
     pub(super) fn read(rows: &[Row], asked: Timestamp, answered: Timestamp) -> Result<Self, Error> {
         let row = rows
             .first()
-            .ok_or_else(|| Error::Damaged("the server does not report its settings".to_owned()))?;
+            .ok_or_else(|| Error::Damaged("the database did not report its settings".to_owned()))?;
         let now: i64 = column(row, "now")?;
         Ok(Self {
             version: column(row, "version")?,
@@ -62,19 +62,19 @@ impl Report {
     /// Why no server of `pd` starts on it.
     pub fn refusal(&self, declared: Replication) -> Option<String> {
         if self.version < VERSION_MIN {
-            return Some(format!("it is PostgreSQL {}, and pd needs 15 or later", self.release()));
+            return Some(format!("PostgreSQL {} is too old: pd requires 15 or later", self.release()));
         }
         // Some providers, such as Neon, make commits durable in their own storage layer.
         (!self.fsync && declared != Replication::Storage)
-            .then(|| "`fsync` is off, so a power failure loses accepted events: turn it on".to_owned())
+            .then(|| "`fsync` is off, so a power failure can lose accepted events: turn it on".to_owned())
     }
 
     /// Why accepted events are less safe than was declared.
     pub fn risk(&self, declared: Replication) -> Option<String> {
         let is_alone = declared == Replication::Standby && self.standby_names.trim().is_empty();
         let alone = || {
-            "the database has no synchronous standby, so what is accepted now is on one machine only: set \
-             `synchronous_standby_names`, or declare another `replication` in [store.postgres]"
+            "the database has no synchronous standby, so newly accepted events exist on only one machine: set \
+             `synchronous_standby_names`, or change `replication` in [store.postgres]"
                 .to_owned()
         };
         self.refusal(declared).or_else(|| is_alone.then(alone))
@@ -85,17 +85,19 @@ impl Report {
         let mut warnings = Vec::new();
         if !self.fsync {
             warnings.push(
-                "`fsync` is off: that is safe only if the storage layer makes commits durable".to_owned(),
+                "`fsync` is off, which is safe only if the storage layer makes commits durable".to_owned(),
             );
         }
         if !self.full_page_writes {
             warnings.push(
-                "`full_page_writes` is off: that is safe only on storage that never tears a page".to_owned(),
+                "`full_page_writes` is off, which is safe only on storage that prevents torn pages"
+                    .to_owned(),
             );
         }
         if (VERSION_MIN..VERSION_15_SAFE).contains(&self.version) {
             warnings.push(
-                "before 15.13, commits just after a start may not wait for the standby: update".to_owned(),
+                "before 15.13, commits right after startup may not wait for the standby: upgrade PostgreSQL"
+                    .to_owned(),
             );
         }
         warnings
@@ -105,20 +107,20 @@ impl Report {
     pub fn survives(&self, declared: Replication) -> String {
         match declared {
             Replication::Standby if self.standbys.len() > 1 => format!(
-                "survives the loss of the primary if a standby is promoted that has its last commit: commits wait for \
-                 `{}`, and one of {} may be behind",
+                "survives losing the primary if you promote a standby that has the latest commit: commits wait \
+                 for `{}`, and one of {} may be behind",
                 self.standby_names,
                 self.standbys.join(", ")
             ),
             Replication::Standby => format!(
-                "survives the loss of the primary, once its standby is promoted: commits wait for `{}`",
+                "survives losing the primary once its standby is promoted: commits wait for `{}`",
                 self.standby_names
             ),
             Replication::Storage => {
-                "survives the loss of the primary if its storage is replicated as declared: pd cannot see that".to_owned()
+                "survives losing the primary if its storage is replicated as configured, which pd cannot verify".to_owned()
             }
             Replication::None => {
-                "survives a crash and a power failure, but not the loss of the database's machine: a failover may lose \
+                "survives a crash or power failure, but not losing the database host: a failover may lose \
                  accepted events"
                     .to_owned()
             }

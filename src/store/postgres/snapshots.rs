@@ -100,7 +100,7 @@ fn body_of(row: &Row) -> Result<Option<Bytes>, Error> {
 }
 
 fn snapshot_of(row: &Row) -> Result<Snapshot, Error> {
-    let damaged = |what: &str| Error::Damaged(format!("the {what} of a snapshot"));
+    let damaged = |what: &str| Error::Damaged(format!("invalid `{what}` in a snapshot"));
     Ok(Snapshot {
         at: Seq(unsigned(row, "at")?),
         previous: column(row, "previous")?,

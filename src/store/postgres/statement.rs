@@ -74,7 +74,7 @@ values! {
 }
 
 pub(super) fn column<'a, T: FromSql<'a>>(row: &'a Row, name: &str) -> Result<T, Error> {
-    row.try_get(name).map_err(|error| Error::Damaged(format!("the column {name}: {error}")))
+    row.try_get(name).map_err(|error| Error::Damaged(format!("column {name}: {error}")))
 }
 
 /// A `bigint` that is never negative.

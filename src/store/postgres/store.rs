@@ -45,10 +45,11 @@ pub enum Purpose {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Halt {
     #[error(
-        "the database has lost entries, so pd has stopped: {0}. `pd recover --apply` continues with what is there"
+        "pd has stopped because the database lost entries: {0}. Run `pd recover --apply` to continue with the \
+         remaining data"
     )]
     Lost(String),
-    #[error("the database was recovered or restored, so this process has to start again")]
+    #[error("the database was recovered or restored, so this server must restart")]
     Replaced,
 }
 
@@ -163,7 +164,7 @@ impl Store {
         }
         let mut moment = self.moment.lock().await;
         let ended =
-            || Failure::new("the connection broke while the store was read", NotDone, Cause::Disconnected);
+            || Failure::new("the connection was lost while reading the store", NotDone, Cause::Disconnected);
         let mut connection = moment.take().ok_or_else(ended)?;
         let answers = connection.exchange(None, &statements, None).await?;
         *moment = Some(connection);
@@ -190,13 +191,15 @@ impl Store {
             *self.report.lock() = Report::read(&answers[0], asked, self.clock.now())?;
             let row = answers[1]
                 .first()
-                .ok_or_else(|| Error::Damaged("the table `installation` is empty".to_owned()))?;
+                .ok_or_else(|| Error::Damaged("the `installation` table is empty".to_owned()))?;
             Ok((column::<i32>(row, "version")?, column::<Uuid>(row, "generation")?, column(row, "loss")?))
         };
         let refused = |reason: String| Failure::new(reason, NotDone, Cause::Refused);
         let (version, generation, loss) = learn().map_err(|error: Error| refused(error.to_string()))?;
         if version != SCHEMA_VERSION {
-            return Err(refused("its tables are those of a newer release of pd: install that".to_owned()));
+            return Err(refused(
+                "the database schema is from a newer release of pd: upgrade this server".to_owned(),
+            ));
         }
         if generation != *self.generation.get_or_init(|| generation) {
             self.halt.send_replace(Some(Halt::Replaced));
@@ -249,7 +252,7 @@ impl Store {
             loop {
                 self.clock.sleep(PROBE_EVERY).await;
                 if let Err(failure) = self.probe().await {
-                    tracing::debug!(reason = failure.reason, "the database does not pass a fence");
+                    tracing::debug!(reason = failure.reason, "database fence check failed");
                 }
                 if let Link::Found(pool) = &*self.primary.link.borrow() {
                     pool.grow();

@@ -51,7 +51,7 @@ pub(crate) fn tls(files: &TlsFiles, verify: TlsVerify) -> Result<ClientConfig, F
         }
         (None, TlsVerify::Full | TlsVerify::Ca) => builder
             .with_platform_verifier()
-            .map_err(|error| file_error(Path::new("the system's certificates"), error))?,
+            .map_err(|error| file_error(Path::new("the system trust store"), error))?,
     };
     let mut config = match files.identity.clone() {
         None => builder.with_no_client_auth(),
@@ -166,7 +166,7 @@ fn roots(ca: &Path) -> Result<RootCertStore, FileError> {
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileError> {
     let found = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     match found.map_err(|error| file_error(path, error))? {
-        none if none.is_empty() => Err(file_error(path, "there is no certificate in it")),
+        none if none.is_empty() => Err(file_error(path, "no certificates found in the file")),
         some => Ok(some),
     }
 }

@@ -27,9 +27,9 @@ pub enum OpenError {
     Cassandra(#[from] cassandra::OpenError),
     #[error(transparent)]
     Postgres(#[from] postgres::OpenError),
-    #[error("cannot read the archive's index: {0}")]
+    #[error("cannot read the archive index: {0}")]
     Index(journal::Error),
-    #[error("`{0}` is a file, which processes cannot share")]
+    #[error("`{0}` is a SQLite file, which cannot be shared between servers")]
     NotShared(String),
 }
 

@@ -4,7 +4,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_base::triage::including_p1;
+use pd_wire::rest::incident::ConferenceBridgeUpdate;
 
+use super::form::{Choice, choice_names};
+use super::incident::Incident;
 use super::read::{Reference, names};
 use crate::text::{count, span};
 
@@ -13,9 +17,9 @@ pub(crate) const TARGETS_MAX: usize = 250;
 /// Maximum length of the queue.
 pub(crate) const WAITING_MAX: usize = 100;
 
-/// A change to incidents.
+/// A change on the server.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum IncidentAction {
+pub enum Operation {
     Acknowledge,
     Resolve,
     Escalate,
@@ -27,9 +31,43 @@ pub enum IncidentAction {
     /// Into this incident.
     Merge(Target),
     Undo,
+    SetPriority(Option<Reference>),
+    SetLead(Option<Reference>),
+    SetBridge(Option<ConferenceBridgeUpdate>),
+    Rename(String),
+    StatusUpdate(String),
+    RequestResponders {
+        responders: Vec<Choice>,
+        message: String,
+        /// The IDs of the users whom the server will not page again.
+        already_asked: Vec<String>,
+    },
+    /// To a responder request.
+    Reply {
+        joins: bool,
+    },
+    Page {
+        target: Choice,
+        message: String,
+    },
+    Override {
+        schedule: Reference,
+        user_id: String,
+        seconds: u64,
+    },
+    RequestCover {
+        schedule: Reference,
+        note: String,
+    },
+    AcceptCover(Reference),
+    /// An empty text removes the note.
+    SetHandoffNote {
+        schedule: Reference,
+        text: String,
+    },
 }
 
-impl IncidentAction {
+impl Operation {
     /// `snooze #12 for 1h`
     pub fn description(&self, targets: &[Target]) -> String {
         let of = describe_targets(targets);
@@ -45,28 +83,53 @@ impl IncidentAction {
             }
             Self::AssignPolicy(policy) => format!("assign {of} to {}", policy.name),
             Self::Snooze(seconds) => format!("snooze {of} for {}", span(*seconds)),
-            Self::Note(_) => format!("write a note on {of}"),
+            Self::Note(_) => format!("add a note to {of}"),
             Self::Merge(into) => format!("merge {of} into #{}", into.number),
             Self::Undo => "undo the last action".to_owned(),
+            Self::SetPriority(Some(priority)) => format!("set the priority of {of} to {}", priority.name),
+            Self::SetPriority(None) => format!("remove the priority of {of}"),
+            Self::SetLead(Some(lead)) => format!("make {} the lead of {of}", lead.name),
+            Self::SetLead(None) => format!("remove the lead of {of}"),
+            Self::SetBridge(_) => format!("change the bridge of {of}"),
+            Self::Rename(_) => format!("rename {of}"),
+            Self::StatusUpdate(_) => format!("post a status update on {of}"),
+            Self::RequestResponders { responders, .. } => {
+                format!("ask {} to help with {of}", choice_names(responders))
+            }
+            Self::Reply { joins: true } => format!("join {of}"),
+            Self::Reply { joins: false } => format!("decline to help with {of}"),
+            Self::Page { target, .. } => format!("page {}", target.reference.name),
+            Self::Override { schedule, seconds, .. } => {
+                format!("take over {} for {}", schedule.name, span(*seconds))
+            }
+            Self::RequestCover { schedule, .. } => format!("request cover for {}", schedule.name),
+            Self::AcceptCover(request) => format!("cover for {}", request.name),
+            Self::SetHandoffNote { schedule, text } if text.is_empty() => {
+                format!("remove the handoff note for {}", schedule.name)
+            }
+            Self::SetHandoffNote { schedule, .. } => format!("save the handoff note for {}", schedule.name),
         }
     }
 
-    /// `snoozed #12 for 1h`
-    pub(crate) fn done_description(&self, targets: &[Target]) -> String {
-        let words = self.description(targets);
-        let (verb, rest) = words.split_once(' ').unwrap_or((&words, ""));
-        let past = match verb {
-            "write" => "wrote",
-            "undo" => "undid",
-            "assign" => "assigned",
-            verb => return format!("{verb}d {rest}"),
-        };
-        format!("{past} {rest}")
+    /// `acknowledge 17 incidents, including P1 #4?`
+    pub(crate) fn question(&self, targets: &[Target]) -> String {
+        let p1s = targets.iter().filter(|target| target.is_p1 && targets.len() > 1);
+        let p1s: Vec<u64> = p1s.map(|target| target.number).collect();
+        format!("{}{}?", self.description(targets), including_p1(&p1s))
     }
 
     /// Whether the server can undo it.
     pub(crate) fn can_be_undone(&self) -> bool {
-        !matches!(self, Self::Resolve | Self::Note(_) | Self::Undo)
+        matches!(
+            self,
+            Self::Acknowledge
+                | Self::Escalate
+                | Self::AssignUsers(_)
+                | Self::AssignPolicy(_)
+                | Self::Snooze(_)
+                | Self::Merge(_)
+                | Self::Override { .. }
+        )
     }
 }
 
@@ -76,12 +139,28 @@ pub struct Target {
     pub number: u64,
     pub id: String,
     pub level: u8,
+    pub is_p1: bool,
+}
+
+impl Target {
+    pub fn of(incident: &Incident) -> Self {
+        Self {
+            number: incident.number,
+            id: incident.id.clone(),
+            level: incident.level,
+            is_p1: incident.is_p1(),
+        }
+    }
 }
 
 /// `#12`, `#12, #13`, `5 incidents`
 pub(crate) fn describe_targets(targets: &[Target]) -> String {
-    match targets.len() {
-        0..=3 => targets.iter().map(|it| format!("#{}", it.number)).collect::<Vec<_>>().join(", "),
+    describe_numbers(targets.iter().map(|target| target.number))
+}
+
+pub(crate) fn describe_numbers(numbers: impl ExactSizeIterator<Item = u64>) -> String {
+    match numbers.len() {
+        0..=3 => numbers.map(|number| format!("#{number}")).collect::<Vec<_>>().join(", "),
         many => count(many, "incident"),
     }
 }
@@ -90,7 +169,9 @@ pub(crate) fn describe_targets(targets: &[Target]) -> String {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QueuedAction {
     pub ticket: u64,
-    pub action: IncidentAction,
+    /// The first ticket of the action, which may be split into several requests.
+    pub batch: u64,
+    pub action: Operation,
     /// At most `TARGETS_MAX`.
     pub targets: Vec<Target>,
     /// Idempotency key.
@@ -109,25 +190,43 @@ pub struct ActionQueue {
     pub sent: bool,
     /// Earliest time of the next attempt.
     pub not_before: Option<Timestamp>,
+    /// The results so far of an action that was split, which is reported as a whole.
+    pub partial: Option<PartialResult>,
+}
+
+#[derive(Clone, Debug)]
+pub struct PartialResult {
+    pub batch: u64,
+    pub targets: Vec<Target>,
+    pub incidents: Vec<Incident>,
 }
 
 impl ActionQueue {
     pub fn new(seed: &str) -> Self {
-        Self { seed: seed.to_owned(), next: 0, queue: VecDeque::new(), sent: false, not_before: None }
+        Self {
+            seed: seed.to_owned(),
+            next: 0,
+            queue: VecDeque::new(),
+            sent: false,
+            not_before: None,
+            partial: None,
+        }
     }
 
     /// Appends an action, split into as many requests as necessary; `false`: the queue is full.
-    pub fn add(&mut self, deed: &IncidentAction, targets: &[Target], now: Timestamp) -> bool {
+    pub fn add(&mut self, operation: &Operation, targets: &[Target], now: Timestamp) -> bool {
         let chunks: Vec<&[Target]> =
             if targets.is_empty() { vec![&[]] } else { targets.chunks(TARGETS_MAX).collect() };
         if self.queue.len() + chunks.len() > WAITING_MAX {
             return false;
         }
+        let batch = self.next + 1;
         for chunk in chunks {
             self.next += 1;
             self.queue.push_back(QueuedAction {
                 ticket: self.next,
-                action: deed.clone(),
+                batch,
+                action: operation.clone(),
                 targets: chunk.to_vec(),
                 key: format!("{}{:016x}", self.seed, self.next),
                 asked_at: now,

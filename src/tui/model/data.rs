@@ -1,6 +1,6 @@
 //! Data from the server: bounded, and without control characters.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use pd_base::time::Timestamp;
 use pd_wire::rest::log_entry::LogEntry;
@@ -9,7 +9,7 @@ use pd_wire::rest::service;
 use pd_wire::status::Status;
 use pd_wire::stream::Hello;
 
-use super::incident::Incident;
+use super::incident::{Incident, Responder};
 use super::read::{Reference, non_empty, time};
 use super::service_counts::ServiceCounts;
 use crate::text::{clean, clean_lines};
@@ -38,6 +38,10 @@ pub struct Data {
     pub service_counts: ServiceCounts,
     /// Resolved incidents, in the order in which that became known.
     pub resolved: VecDeque<u64>,
+    /// Whether the recently resolved incidents are to be requested from the server.
+    pub wants_resolved: bool,
+    /// Open incidents with a responder request that the user has not replied to.
+    pub requests: BTreeSet<u64>,
     pub oncalls: Vec<OnCallEntry>,
     pub services: Vec<Service>,
     pub status: Option<Status>,
@@ -48,7 +52,7 @@ pub struct Data {
     /// Whether the first complete transfer is done.
     pub synced: bool,
     /// Incidents sent again since the stream restarted; `None`: no complete transfer is running.
-    pub seen_since_restart: Option<std::collections::BTreeSet<u64>>,
+    pub seen_since_restart: Option<BTreeSet<u64>>,
 }
 
 /// Number of open incidents by status.
@@ -58,6 +62,8 @@ pub struct Counts {
     /// Including snoozed ones.
     pub acknowledged: usize,
     pub held: usize,
+    /// Of any of these statuses.
+    pub p1: usize,
 }
 
 /// A user is on call at a level of a policy.
@@ -139,6 +145,7 @@ pub struct LogLine {
     pub notification: Option<Notification>,
     /// Number of identical entries that this one stands for, and the time of the last.
     pub repeats: Option<(u64, Option<Timestamp>)>,
+    pub mentioned_times: Vec<String>,
 }
 
 /// The result of a message.
@@ -170,9 +177,10 @@ impl LogLine {
             notification: entry.channel.notification.as_ref().map(|sent| Notification {
                 kind: clean(&sent.kind),
                 status: clean(&sent.status),
-                detail: non_empty(sent.detail.as_deref()),
+                detail: non_empty(sent.cancel_reason.as_deref().or(sent.detail.as_deref())),
                 user: entry.user.as_ref().map(Reference::of).unwrap_or_default(),
             }),
+            mentioned_times: entry.mentioned_times.clone(),
             repeats: entry
                 .repeats
                 .as_ref()
@@ -215,10 +223,21 @@ impl Data {
         self.hello.as_ref()?.user_id()
     }
 
+    /// The oldest incident with a responder request that the user has not replied to.
+    pub(crate) fn first_request(&self) -> Option<&Incident> {
+        self.incidents.get(self.requests.first()?)
+    }
+
     /// Adds an incident to the counts, or removes it if `by` is negative.
     pub fn count(&mut self, incident: &Incident, by: isize) {
         use super::incident::Status;
         self.service_counts.count(incident, by);
+        let is_requested = incident.responder(self.me()).is_some_and(Responder::is_pending);
+        if by > 0 && is_requested && incident.status.is_open() {
+            self.requests.insert(incident.number);
+        } else {
+            self.requests.remove(&incident.number);
+        }
         let counter = match incident.status {
             Status::Triggered => &mut self.counts.triggered,
             Status::Acknowledged | Status::Snoozed => &mut self.counts.acknowledged,
@@ -226,5 +245,8 @@ impl Data {
             Status::Resolved => return,
         };
         *counter = counter.saturating_add_signed(by);
+        if incident.is_p1() {
+            self.counts.p1 = self.counts.p1.saturating_add_signed(by);
+        }
     }
 }

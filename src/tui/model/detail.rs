@@ -8,7 +8,9 @@ use pd_wire::rest::alert::{self as wire, AlertBody, AlertStatus};
 use serde_json::json;
 
 use super::data::LogLine;
+use super::incident::Revision;
 use super::read::time;
+use super::summary::Summary;
 use crate::text::{clean, count};
 
 /// Maximum number of timelines kept; the latest ones stay.
@@ -17,8 +19,9 @@ const KEPT: usize = 64;
 pub(crate) const LINES: usize = 500;
 
 /// Data that are requested from the server.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum Loaded<T> {
+    #[default]
     Loading,
     Ready(T),
     Failed(String),
@@ -74,6 +77,14 @@ impl Timelines {
         if matches!(self.known.get(&number), Some(Loaded::Failed(_))) {
             self.known.remove(&number);
             self.order.retain(|it| *it != number);
+        }
+    }
+
+    /// Drops a loaded timeline, so that it is requested again.
+    pub(crate) fn reload(&mut self, number: u64) {
+        if self.loading != Some(number) {
+            self.known.remove(&number);
+            self.order.retain(|known| *known != number);
         }
     }
 
@@ -157,4 +168,27 @@ pub struct Detail {
     /// Whether it is scrolled to the end, and stays there when lines are added.
     pub at_end: bool,
     pub alerts: Loaded<Vec<Alert>>,
+    /// `None` while it is loading, and on servers that have none.
+    pub summary: Option<Summary>,
+    /// Whether every alert and the full text of long fields are shown.
+    pub is_unfolded: bool,
+    /// When the alerts and the summary were last requested, and the incident's revision at that time.
+    pub requested: Option<(Timestamp, Revision)>,
+    /// How many of these two requests are still in progress.
+    pub pending_requests: u8,
+}
+
+impl Detail {
+    pub fn new(number: u64) -> Self {
+        Self {
+            number,
+            offset: 0,
+            at_end: false,
+            alerts: Loaded::Loading,
+            summary: None,
+            is_unfolded: false,
+            requested: None,
+            pending_requests: 0,
+        }
+    }
 }

@@ -80,14 +80,14 @@ impl Filter {
         matches!(self.kind, Kind::All)
     }
 
-    /// Whether it matches an incident; `me` is the id of the current user.
-    pub fn matches(&self, incident: &Incident, me: Option<&str>) -> bool {
+    /// Whether it matches an incident.
+    pub fn matches(&self, incident: &Incident) -> bool {
         match &self.kind {
-            Kind::Labels(labels) => labels.iter().all(|(label, value)| incident.has(*label, value, me)),
+            Kind::Labels(labels) => labels.iter().all(|(label, value)| incident.has(*label, value)),
             Kind::Service(id) => incident.service.id == *id,
-            Kind::All | Kind::Text(_) | Kind::Not(_) | Kind::Fuzzy(_) => {
-                self.matches_text(&incident.search_text)
-            }
+            Kind::Text(any) => any.iter().any(|alternative| alternative.matches_incident(incident)),
+            Kind::Not(any) => !any.iter().any(|alternative| alternative.matches_incident(incident)),
+            Kind::All | Kind::Fuzzy(_) => self.matches_text(&incident.search_text),
         }
     }
 
@@ -124,6 +124,16 @@ fn alternatives(text: &str) -> Vec<Alternative> {
 }
 
 impl Alternative {
+    /// `p1` to `p5` mean a priority, so that `/P1` does not find the host `app1`.
+    fn matches_incident(&self, incident: &Incident) -> bool {
+        if let [text] = self.parts.as_slice()
+            && let [b'p', digit @ b'1'..=b'5'] = text.as_bytes()
+        {
+            return incident.priority_level == Some(digit - b'0');
+        }
+        self.matches(&incident.search_text)
+    }
+
     fn matches(&self, hay: &str) -> bool {
         let mut rest = hay;
         for (n, part) in self.parts.iter().enumerate() {
@@ -145,12 +155,12 @@ fn labels(text: &str) -> Result<Kind, String> {
     let mut found = Vec::new();
     for pair in text.split(',').map(str::trim).filter(|pair| !pair.is_empty()) {
         let Some((label, value)) = pair.split_once('=') else {
-            return Err(format!("-l wants key=value; keys: {}", variants::<Label>()));
+            return Err(format!("-l expects key=value; keys: {}", variants::<Label>()));
         };
         let label = label.trim();
         let label = label
             .parse::<Label>()
-            .map_err(|_| format!("no key is called `{label}`; keys: {}", variants::<Label>()))?;
+            .map_err(|_| format!("unknown key `{label}`; expected {}", variants::<Label>()))?;
         found.push((label, value.trim().to_lowercase()));
     }
     Ok(if found.is_empty() { Kind::All } else { Kind::Labels(found) })

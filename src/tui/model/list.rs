@@ -5,6 +5,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use pd_base::triage::Rank;
 use strum::{IntoStaticStr, VariantArray};
 
 use super::filter::Filter;
@@ -13,9 +14,9 @@ use super::incident::{Incident, Status};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum Sort {
-    /// Triggered, then acknowledged; within these, high urgency first, then the newest.
+    /// The order of [`pd_base::triage`], which every client shares.
     #[default]
-    Need,
+    Priority,
     Newest,
     Oldest,
     Service,
@@ -29,19 +30,27 @@ impl Sort {
 
     /// A total order: the newer incident comes first if all else is equal.
     pub fn compare(self, a: &Incident, b: &Incident) -> Ordering {
-        let newest = || b.number.cmp(&a.number);
+        self.key(a).cmp(&self.key(b)).then(b.number.cmp(&a.number))
+    }
+
+    fn key(self, incident: &Incident) -> SortKey<'_> {
         match self {
-            Self::Need => a.status.cmp(&b.status).then(b.high.cmp(&a.high)).then_with(newest),
-            Self::Newest => newest(),
-            Self::Oldest => newest().reverse(),
-            Self::Service => a.service.name.cmp(&b.service.name).then_with(newest),
-            Self::Assignee => {
-                let first = |it: &Incident| it.assignees.first().map(|who| who.name.clone());
-                // Unassigned incidents come first: they need attention.
-                first(a).cmp(&first(b)).then_with(newest)
-            }
+            Self::Priority => SortKey::Rank(incident.rank),
+            Self::Newest => SortKey::Name(None),
+            Self::Oldest => SortKey::Number(incident.number),
+            Self::Service => SortKey::Name(Some(&incident.service.name)),
+            // Unassigned incidents come first: they need attention.
+            Self::Assignee => SortKey::Name(incident.assignees.first().map(|assignee| &*assignee.name)),
         }
     }
+}
+
+/// Sorting these is several times faster than comparing incidents, which are spread over megabytes.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum SortKey<'a> {
+    Rank(Rank),
+    Number(u64),
+    Name(Option<&'a str>),
 }
 
 /// All known incidents, by number.
@@ -52,6 +61,7 @@ pub struct List {
     pub filter: Filter,
     pub sort: Sort,
     pub show_resolved: bool,
+    pub only_mine: bool,
     /// Numbers of the shown incidents, in order.
     pub rows: Vec<u64>,
     /// Number of the incident under the cursor, and its row.
@@ -74,13 +84,15 @@ pub struct HiddenChanges {
 }
 
 impl List {
-    fn shows(&self, incident: &Incident, me: Option<&str>) -> bool {
-        (incident.status != Status::Resolved || self.show_resolved) && self.filter.matches(incident, me)
+    fn shows(&self, incident: &Incident) -> bool {
+        (incident.status != Status::Resolved || self.show_resolved)
+            && (incident.is_mine() || !self.only_mine)
+            && self.filter.matches(incident)
     }
 
     /// An incident has changed from `before`, or is new. `all` contains its new state.
-    pub fn update(&mut self, all: &Incidents, before: Option<&Incident>, now: &Incident, me: Option<&str>) {
-        let shown = self.shows(now, me);
+    pub fn update(&mut self, all: &Incidents, before: Option<&Incident>, now: &Incident) {
+        let shown = self.shows(now);
         let place = before.and_then(|before| self.find(all, before));
         if let Some(held) = &mut self.frozen {
             match (place, shown) {
@@ -124,14 +136,18 @@ impl List {
     }
 
     /// Rebuilds all rows, after a change of the filter or the sort order.
-    pub fn rebuild(&mut self, all: &Incidents, me: Option<&str>) {
-        let mut shown: Vec<&Incident> = all.values().filter(|it| self.shows(it, me)).collect();
-        shown.sort_unstable_by(|a, b| self.sort.compare(a, b));
-        self.rows = shown.into_iter().map(|it| it.number).collect();
-        let numbers: BTreeSet<u64> = self.rows.iter().copied().collect();
-        self.selected.retain(|number| numbers.contains(number));
-        if let Some((_, before)) = &mut self.range {
-            before.retain(|number| numbers.contains(number));
+    pub fn rebuild(&mut self, all: &Incidents) {
+        // Newest first, which the stable sort keeps among equal keys.
+        let shown = all.values().rev().filter(|incident| self.shows(incident));
+        let mut shown: Vec<_> = shown.map(|incident| (self.sort.key(incident), incident.number)).collect();
+        shown.sort_by(|(first, _), (second, _)| first.cmp(second));
+        self.rows = shown.into_iter().map(|(_, number)| number).collect();
+        if !self.selected.is_empty() || self.range.is_some() {
+            let numbers: BTreeSet<u64> = self.rows.iter().copied().collect();
+            self.selected.retain(|number| numbers.contains(number));
+            if let Some((_, before)) = &mut self.range {
+                before.retain(|number| numbers.contains(number));
+            }
         }
         if let Some(held) = &mut self.frozen {
             *held = HiddenChanges::default();

@@ -5,15 +5,18 @@ pub(crate) mod connection;
 pub(crate) mod data;
 pub(crate) mod detail;
 pub(crate) mod filter;
+pub(crate) mod form;
 pub(crate) mod incident;
 pub(crate) mod list;
 pub mod oncall_data;
 pub(crate) mod overlay;
+pub(crate) mod overview;
 pub(crate) mod pane;
 pub mod picker;
 pub mod read;
 pub(crate) mod service_counts;
 pub(crate) mod settings;
+pub(crate) mod summary;
 
 use pd_base::time::Timestamp;
 use pd_client::times;
@@ -21,7 +24,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 use super::message::Command;
 
-pub use action_queue::{ActionQueue, IncidentAction, QueuedAction};
+pub use action_queue::{ActionQueue, Operation, QueuedAction};
 pub use connection::ConnectionState;
 pub use data::Data;
 pub use detail::{Detail, Timelines};
@@ -30,6 +33,7 @@ pub use incident::{Incident, Status};
 pub use list::{List, Sort};
 pub use oncall_data::OnCallData;
 pub use overlay::Overlay;
+pub use overview::OverviewData;
 pub use pane::Pane;
 pub use settings::Settings;
 
@@ -44,6 +48,7 @@ pub enum Screen {
     Notifications,
     Rate,
     Nodes,
+    Me,
 }
 
 impl Screen {
@@ -63,6 +68,7 @@ impl Screen {
             Self::Notifications => &["no", "log"],
             Self::Rate => &["ra", "traffic"],
             Self::Nodes => &["nd", "status"],
+            Self::Me => &["handoff"],
         }
     }
 }
@@ -124,6 +130,10 @@ pub struct Model {
     pub notifications: Pane,
     pub rate: Pane,
     pub nodes: Pane,
+    pub me: Pane,
+    pub overview: OverviewData,
+    /// When the user last pressed a key or used the mouse.
+    pub last_input_at: Option<Timestamp>,
     /// The demo's story, if this is a demo.
     pub story: Vec<StoryLine>,
     /// Whether the terminal has the focus, if it reports that.
@@ -136,16 +146,16 @@ pub struct Model {
 impl Model {
     /// The text of a timeline entry, with times in the user's time zone.
     pub fn entry_text(&self, line: &data::LogLine) -> String {
-        self.timed(&line.text())
+        self.timed(line, &line.text())
     }
 
     /// The same, with the line breaks of a note.
     pub(crate) fn full_entry_text(&self, line: &data::LogLine) -> String {
-        self.timed(&line.full_text())
+        self.timed(line, &line.full_text())
     }
 
-    fn timed(&self, words: &str) -> String {
-        times::format_timeline(words, |at| self.settings.clock(at, self.now))
+    fn timed(&self, line: &data::LogLine, words: &str) -> String {
+        times::format_mentioned(words, &line.mentioned_times, |at| self.settings.clock(at, self.now))
     }
 
     pub fn new(settings: Settings, now: Timestamp) -> Self {
@@ -170,6 +180,9 @@ impl Model {
             notifications: Pane::default(),
             rate: Pane::default(),
             nodes: Pane::default(),
+            me: Pane::default(),
+            overview: OverviewData::default(),
+            last_input_at: None,
             story: Vec::new(),
             has_focus: true,
             pending_exit: None,
@@ -187,6 +200,7 @@ impl Model {
             Screen::Notifications => Some(&self.notifications),
             Screen::Rate => Some(&self.rate),
             Screen::Nodes => Some(&self.nodes),
+            Screen::Me => Some(&self.me),
         }
     }
 
@@ -198,6 +212,7 @@ impl Model {
             Screen::Notifications => Some(&mut self.notifications),
             Screen::Rate => Some(&mut self.rate),
             Screen::Nodes => Some(&mut self.nodes),
+            Screen::Me => Some(&mut self.me),
         }
     }
 
@@ -210,6 +225,11 @@ impl Model {
     pub fn current(&self) -> Option<&Incident> {
         let number = self.detail.as_ref().map(|detail| detail.number).or(self.list.cursor)?;
         self.data.incidents.get(&number)
+    }
+
+    /// Whether the screen shows the list of incidents.
+    pub(crate) fn shows_list(&self) -> bool {
+        self.screen == Screen::Incidents && self.detail.is_none()
     }
 
     /// Why incidents cannot be changed; `None`: they can.

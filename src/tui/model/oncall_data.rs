@@ -138,9 +138,12 @@ pub struct Policy {
 
 impl Policy {
     pub fn read(policy: &EscalationPolicy) -> Self {
-        let target = |target: &TargetLink| Target {
-            who: Reference::of(target),
-            is_schedule: target.kind.starts_with("schedule"),
+        let target = |target: &TargetLink| {
+            let mut who = Reference::of(target);
+            if target.kind.starts_with("team") {
+                who.name = format!("team {}", who.name);
+            }
+            Target { who, is_schedule: target.kind.starts_with("schedule") }
         };
         let level = |level: &EscalationRule| level.targets.iter().take(ROWS_MAX).map(target).collect();
         let Reference { id, name } = Reference::named(&policy.head, &policy.name);
@@ -217,6 +220,16 @@ impl Zoom {
             Self::Day => "1 day",
             Self::Week => "1 week",
             Self::Weeks => "2 weeks",
+        }
+    }
+
+    /// For "… view".
+    pub fn adjective(self) -> &'static str {
+        match self {
+            Self::Hours => "6-hour",
+            Self::Day => "1-day",
+            Self::Week => "1-week",
+            Self::Weeks => "2-week",
         }
     }
 

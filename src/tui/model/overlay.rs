@@ -3,8 +3,10 @@
 use tui_input::Input;
 
 use super::Screen;
-use super::action_queue::{IncidentAction, Target};
+use super::action_queue::{Operation, Target};
+use super::detail::Loaded;
 use super::filter::Filter;
+use super::form::{Chooser, Prompt};
 use super::picker::Picker;
 use super::read::Reference;
 use crate::keys::{Action, Key};
@@ -19,13 +21,8 @@ pub enum Overlay {
         problem: Option<String>,
     },
     Palette(Picker<PaletteEntry>),
-    /// Choose assignees.
-    Assign {
-        targets: Vec<Target>,
-        picker: Picker<Assignee>,
-        chosen: Vec<Reference>,
-        asking: bool,
-    },
+    Choose(Chooser),
+    Prompt(Prompt),
     /// Choose a duration.
     Snooze {
         targets: Vec<Target>,
@@ -34,12 +31,24 @@ pub enum Overlay {
     Copy(Picker<String>),
     /// Confirm an action; `again` is the key that requested it, and confirms it, too.
     Confirm {
-        deed: IncidentAction,
+        operation: Operation,
         targets: Vec<Target>,
         again: Option<Key>,
     },
+    /// Choose how long to take over a schedule.
+    Override {
+        schedule: Reference,
+        picker: Picker<u64>,
+    },
+    Postmortem {
+        number: u64,
+        markdown: Loaded<String>,
+        offset: usize,
+    },
     Help {
         offset: usize,
+        /// Whether every key is described, not only those of the current screen.
+        is_complete: bool,
     },
 }
 
@@ -51,11 +60,4 @@ pub enum PaletteEntry {
     SetTheme(ThemeName),
     /// Switch to another context.
     SwitchContext(String),
-}
-
-/// A user or a policy to assign incidents to.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Assignee {
-    User(Reference),
-    Policy(Reference),
 }

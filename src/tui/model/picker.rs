@@ -63,7 +63,7 @@ impl<T> Picker<T> {
 
     /// Adds a text to the input.
     pub(crate) fn paste(&mut self, text: &str) {
-        paste(&mut self.input, text);
+        paste(&mut self.input, text, INPUT_MAX);
         self.apply_filter();
     }
 
@@ -85,11 +85,18 @@ impl<T> Picker<T> {
 
 /// Edits an input with a key; returns whether the text has changed.
 pub(crate) fn edit(input: &mut Input, event: &KeyEvent) -> bool {
-    let is_full = input.value().chars().count() >= INPUT_MAX && matches!(event.code, KeyCode::Char(_));
-    !is_full && input.handle_event(&Event::Key(*event)).is_some_and(|changed| changed.value)
+    edit_up_to(input, event, INPUT_MAX)
+}
+
+pub(crate) fn edit_up_to(input: &mut Input, event: &KeyEvent, chars_max: usize) -> bool {
+    let inserts = matches!(event.code, KeyCode::Char(_)) && !event.modifiers.contains(KeyModifiers::CONTROL);
+    if inserts && input.value().chars().count() >= chars_max {
+        return false;
+    }
+    input.handle_event(&Event::Key(*event)).is_some_and(|changed| changed.value)
 }
 
 /// Adds a text at the end of an input.
-pub(crate) fn paste(input: &mut Input, text: &str) {
-    *input = Input::new(input.value().chars().chain(text.chars()).take(INPUT_MAX).collect());
+pub(crate) fn paste(input: &mut Input, text: &str, chars_max: usize) {
+    *input = Input::new(input.value().chars().chain(text.chars()).take(chars_max).collect());
 }

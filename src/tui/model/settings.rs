@@ -4,8 +4,10 @@ use std::path::PathBuf;
 
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 use ratatui::style::Color;
 
+use super::oncall_data::TimeRange;
 use crate::keys::Keymap;
 use crate::theme::{Theme, ThemeName};
 
@@ -54,24 +56,23 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// `12:01`, or `Jan 02 12:01` on another day.
+    /// `12:01`, or `Fri 2 Jan 12:01` on another day.
     pub fn clock(&self, at: Timestamp, now: Timestamp) -> String {
-        let (at, now) = (self.zoned(at), self.zoned(now));
-        match (at, now) {
-            (Some(at), Some(now)) if at.date() == now.date() => at.strftime("%H:%M").to_string(),
-            (Some(at), _) => at.strftime("%b %d %H:%M").to_string(),
-            (None, _) => String::new(),
-        }
+        self.formatter().format_near(at, now)
+    }
+
+    /// `12:01 to Fri 2 Jan 09:00`
+    pub(crate) fn period(&self, period: TimeRange, now: Timestamp) -> String {
+        format!("{} to {}", self.clock(period.from, now), self.clock(period.until, now))
     }
 
     /// `12:01:33`
     pub fn seconds(&self, at: Timestamp) -> String {
-        self.zoned(at).map(|at| at.strftime("%H:%M:%S").to_string()).unwrap_or_default()
+        self.formatter().format_time_exact(at)
     }
 
-    /// `2026-01-02 12:01:33`
-    pub fn exact(&self, at: Timestamp) -> String {
-        self.zoned(at).map(|at| at.strftime("%Y-%m-%d %H:%M:%S").to_string()).unwrap_or_default()
+    pub(crate) fn formatter(&self) -> Zone {
+        Zone::from(self.zone.clone())
     }
 
     /// In the user's time zone.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::ids::SharedIds;
-use pd_client::{Client, Error, Request};
-use pd_wire::rest::escalation_policy::EscalationPolicy;
+use pd_client::{Client, Error};
 use pd_wire::rest::schedule as wire;
+use pd_wire::{endpoints, param};
 
 use crate::message::Message;
 use crate::model::oncall_data::{
@@ -33,16 +33,16 @@ pub(crate) async fn load_oncall_data(
 }
 
 async fn load(client: &Client, window: TimeRange) -> Result<OnCallResponse, Error> {
-    let policies =
-        client.list::<EscalationPolicy>(&Request::get("/escalation_policies"), POLICIES_MAX).await?;
-    let listed = client.list::<wire::Schedule>(&Request::get("/schedules"), SCHEDULES_MAX).await?;
+    let policies = client.list(&endpoints::LIST_POLICIES.call(), POLICIES_MAX).await?;
+    let listed = client.list(&endpoints::LIST_SCHEDULES.call(), SCHEDULES_MAX).await?;
     let mut schedules = Vec::new();
     for schedule in &listed.items {
         let schedule = Reference::named(&schedule.head, &schedule.name);
-        let request = Request::get(format!("/schedules/{}", schedule.id))
-            .with("since", window.from.to_iso())
-            .with("until", window.until.to_iso())
-            .with("time_zone", "UTC");
+        let request = endpoints::GET_SCHEDULE
+            .call_at(&schedule.id)
+            .with(param::SINCE, window.from.to_iso())
+            .with(param::UNTIL, window.until.to_iso())
+            .with(param::TIME_ZONE, "UTC");
         match client.one::<wire::Schedule>(&request).await {
             Ok(answer) => schedules.push(ScheduleResult::Loaded(Schedule::read(&answer))),
             // It was deleted meanwhile.

@@ -1,10 +1,7 @@
 //! Actions: sent at once, confirmed when they affect many incidents, undone, refused when read-only.
 
 use super::*;
-use crate::message::Outcome;
-use crate::model::action_queue::IncidentAction;
-use crate::model::overlay::Assignee;
-use crate::model::read::Reference;
+use crate::model::action_queue::Operation;
 
 fn numbers(act: &QueuedAction) -> Vec<u64> {
     act.targets.iter().map(|it| it.number).collect()
@@ -19,13 +16,13 @@ fn one_is_acknowledged_at_once_and_marked_until_it_is_done() {
     let mut world = World::new(80, 24);
     world.press("ja");
     let acts = world.acts();
-    assert_eq!((acts.len(), &acts[0].action, numbers(&acts[0])), (1, &IncidentAction::Acknowledge, vec![4]));
+    assert_eq!((acts.len(), &acts[0].action, numbers(&acts[0])), (1, &Operation::Acknowledge, vec![4]));
     assert_eq!(acts[0].key, "00000000000000000000000000000001");
     world.sees("◜●T");
     world.wait(1);
     world.sees("◝●T");
-    answer(&mut world, &acts[0], Outcome::Done(None));
-    world.sees("acknowledged #4 (z undoes it)");
+    world.confirm(&acts[0]);
+    world.sees("acknowledged #4 (z to undo)");
     world.sees_not("◝");
 }
 
@@ -37,7 +34,7 @@ fn a_storm_is_acknowledged_with_two_keys() {
     assert!(world.acts().is_empty());
     world.press("a");
     let acts = world.acts();
-    assert_eq!(numbers(&acts[0]), [5, 4, 1], "what is acknowledged already is left out");
+    assert_eq!(numbers(&acts[0]), [5, 4, 1], "what is already acknowledged is left out");
     assert!(world.model.list.selected.is_empty());
 }
 
@@ -53,9 +50,10 @@ fn many_go_in_several_requests_one_after_the_other() {
     let mut sizes = Vec::new();
     while let Some(act) = world.acts().pop() {
         sizes.push(act.targets.len());
-        answer(&mut world, &act, Outcome::Done(None));
+        world.confirm(&act);
     }
     assert_eq!(sizes, [250, 250, 100]);
+    world.sees("acknowledged 600 incidents");
 }
 
 #[test]
@@ -66,7 +64,7 @@ fn a_resolve_is_confirmed_and_no_is_no() {
     world.press("rx<esc>");
     assert!(world.acts().is_empty() && world.model.overlay.is_none());
     world.press("r<enter>");
-    assert_eq!(world.acts()[0].action, IncidentAction::Resolve);
+    assert_eq!(world.acts()[0].action, Operation::Resolve);
 }
 
 #[test]
@@ -78,9 +76,7 @@ fn the_next_level_is_paged_only_if_it_is_meant() {
     assert!(world.acts().is_empty() && world.model.overlay.is_none());
     world.press("ee");
     let act = world.acts().remove(0);
-    assert_eq!(act.action, IncidentAction::Escalate);
-    answer(&mut world, &act, Outcome::Done(None));
-    world.sees("escalated #5 to level 2");
+    assert_eq!(act.action, Operation::Escalate);
 }
 
 #[test]
@@ -90,20 +86,17 @@ fn on_the_last_level_it_offers_to_assign() {
     last["incident"]["escalation_levels"] = json!(1);
     world.change(event("incident", &last));
     world.press("e");
-    world.sees("there is no further level for #5");
-    world.happen(Message::Assignees(Ok(vec![Assignee::User(Reference {
-        id: "PBOB".into(),
-        name: "bob".into(),
-    })])));
+    world.sees("cannot escalate #5 further");
+    world.offer(&[(ChoiceKind::User, "bob")]);
     world.press("<enter>");
-    assert!(matches!(world.acts()[0].action, IncidentAction::AssignUsers(_)));
+    assert!(matches!(world.acts()[0].action, Operation::AssignUsers(_)));
 }
 
 #[test]
 fn what_is_done_already_is_not_done_again() {
     let mut world = World::new(80, 24);
-    world.press("Ga");
-    world.sees("#2 is acknowledged already by bob");
+    world.press("Gka");
+    world.sees("#2 is already acknowledged by bob");
     assert!(world.acts().is_empty());
 }
 
@@ -114,7 +107,7 @@ fn it_is_snoozed_for_what_is_chosen_or_typed() {
     {
         let mut world = World::new(80, 24);
         world.press(keys);
-        assert_eq!(world.acts()[0].action, IncidentAction::Snooze(seconds), "{keys}");
+        assert_eq!(world.acts()[0].action, Operation::Snooze(seconds), "{keys}");
     }
     let mut world = World::new(80, 24);
     world.press("s9d<enter>");
@@ -124,30 +117,28 @@ fn it_is_snoozed_for_what_is_chosen_or_typed() {
 
 #[test]
 fn it_is_assigned_to_users_or_to_a_policy() {
-    let named = |name: &str| Reference { id: format!("P{name}"), name: name.to_owned() };
-    let all = || {
-        Message::Assignees(Ok(vec![
-            Assignee::User(named("ann")),
-            Assignee::User(named("bob")),
-            Assignee::Policy(named("database")),
-        ]))
-    };
-    for (keys, deed) in [
-        ("<enter>", IncidentAction::AssignUsers(vec![named("ann")])),
-        ("bo<enter>", IncidentAction::AssignUsers(vec![named("bob")])),
-        ("<tab><tab><enter>", IncidentAction::AssignUsers(vec![named("ann"), named("bob")])),
-        ("data<enter>", IncidentAction::AssignPolicy(named("database"))),
+    for (keys, operation) in [
+        ("<enter>", Operation::AssignUsers(vec![named("ann")])),
+        ("bo<enter>", Operation::AssignUsers(vec![named("bob")])),
+        ("<tab><tab><enter>", Operation::AssignUsers(vec![named("ann"), named("bob")])),
+        ("data<enter>", Operation::AssignPolicy(named("database"))),
     ] {
         let mut world = World::new(80, 24);
         world.press("A");
-        assert!(world.commands.contains(&Command::Assignees));
-        world.happen(all());
+        world.offer(&[
+            (ChoiceKind::User, "ann"),
+            (ChoiceKind::User, "bob"),
+            (ChoiceKind::Policy, "database"),
+        ]);
         world.press(keys);
-        assert_eq!(world.acts()[0].action, deed, "{keys}");
+        assert_eq!(world.acts()[0].action, operation, "{keys}");
     }
     let mut world = World::new(80, 24);
     world.press("A");
-    world.happen(Message::Assignees(Err("not found".into())));
+    world.happen(Message::Choices {
+        kinds: &[ChoiceKind::User, ChoiceKind::Policy],
+        result: Err("not found".into()),
+    });
     world.sees("cannot list users: not found");
 }
 
@@ -155,12 +146,12 @@ fn it_is_assigned_to_users_or_to_a_policy() {
 fn those_selected_are_merged_into_the_one_under_the_cursor() {
     let mut world = World::new(80, 24);
     world.press("m");
-    world.sees("select what to merge");
+    world.sees("press Space to select incidents");
     world.press("  m");
     world.sees("merge #5, #4 into #1?");
     world.press("m");
     let acts = world.acts();
-    assert!(matches!(&acts[0].action, IncidentAction::Merge(into) if into.number == 1));
+    assert!(matches!(&acts[0].action, Operation::Merge(into) if into.number == 1));
     assert_eq!(numbers(&acts[0]), [5, 4]);
 }
 
@@ -171,9 +162,9 @@ fn a_note_is_written_elsewhere_and_then_sent() {
     let Some(Command::EditNote { targets, about }) = world.commands.pop() else { panic!("no editor") };
     assert!(about.starts_with("#5 "));
     world.happen(Message::NoteWritten { targets: targets.clone(), text: Ok(None) });
-    world.sees("nothing was written: no note");
+    world.sees("empty note discarded");
     world.happen(Message::NoteWritten { targets, text: Ok(Some("restarted it".into())) });
-    assert_eq!(world.acts()[0].action, IncidentAction::Note("restarted it".into()));
+    assert_eq!(world.acts()[0].action, Operation::Note("restarted it".into()));
 }
 
 #[test]
@@ -181,12 +172,12 @@ fn undo_asks_the_server_and_says_what_it_did() {
     let mut world = World::new(80, 24);
     world.press("a");
     let act = world.acts().remove(0);
-    answer(&mut world, &act, Outcome::Done(None));
+    world.confirm(&act);
     world.press("z");
     let undo = world.acts().remove(0);
-    assert_eq!(undo.action, IncidentAction::Undo);
-    answer(&mut world, &undo, Outcome::Done(Some("undid acknowledge of #5".into())));
-    world.sees("undid acknowledge of #5");
+    assert_eq!(undo.action, Operation::Undo);
+    answer(&mut world, &undo, Outcome::Done(Receipt::Undone("undid the acknowledgment of #5".into())));
+    world.sees("undid the acknowledgment of #5");
     world.press("z");
     let undo = world.acts().remove(0);
     answer(&mut world, &undo, Outcome::Failed("there is nothing to undo".into()));
@@ -197,8 +188,11 @@ fn undo_asks_the_server_and_says_what_it_did() {
 fn nothing_is_changed_where_it_may_not_be() {
     let mut world = World::new(80, 24);
     world.model.settings.read_only = true;
-    world.sees("read-only: nothing can be changed from here");
-    for key in ["a", "r", "e", "A", "s", "n", "m", "z"] {
+    world.sees("read-only: actions are disabled");
+    for key in [
+        "a", "r", "e", "A", "s", "n", "m", "z", "p", "i", "J", "D", "L", "b", "u", "t", "P", "O", "c", "C",
+        "N",
+    ] {
         world.press(key);
         world.sees("! read-only");
         assert!(

@@ -6,7 +6,6 @@ use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 use proptest::prelude::*;
 
 use super::*;
-use crate::message::Outcome;
 
 /// A random input.
 #[derive(Clone, Debug)]
@@ -27,7 +26,7 @@ enum Step {
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let codes = prop_oneof![
-        8 => prop::sample::select("jkgGfvSRaresAnmzoy/?:123456+hl nbdisk-!=".chars().map(KeyCode::Char).collect::<Vec<_>>()),
+        8 => prop::sample::select("jkgGfvSRaresAnmzoy/?:1234567+hl nbdisk-!=pJDLutwPOcCNMx".chars().map(KeyCode::Char).collect::<Vec<_>>()),
         2 => any::<char>().prop_map(KeyCode::Char),
         4 => prop::sample::select(vec![
             KeyCode::Enter, KeyCode::Esc, KeyCode::Tab, KeyCode::BackTab, KeyCode::Backspace, KeyCode::Up,
@@ -71,6 +70,7 @@ fn take(world: &mut World, step: Step) {
                 ["ann", "bob", "carol", ""][usize::from(who)],
                 number,
             );
+            value["incident"]["priority"] = json!({"name": format!("P{}", who + 1)});
             if status == 3 {
                 value["incident"]["hold"] = json!({"type": "maintenance"});
             }
@@ -102,7 +102,7 @@ fn answer(world: &mut World, how: u8) {
         match command {
             Command::SendAction(act) => {
                 let outcome = match how {
-                    0 => Outcome::Done(None),
+                    0 => Outcome::Done(Receipt::Incidents(Vec::new())),
                     1 => Outcome::Failed("no".into()),
                     _ => Outcome::Unreachable { reason: "gone".into(), again_in: Duration::from_secs(1) },
                 };
@@ -115,7 +115,13 @@ fn answer(world: &mut World, how: u8) {
             Command::Alerts { number, .. } => {
                 world.happen(Message::Alerts { number, result: Ok(Vec::new()) })
             }
-            Command::Assignees => world.happen(Message::Assignees(Ok(Vec::new()))),
+            Command::Choices(kinds) => {
+                let choices = kinds.iter().map(|kind| Choice::new(*kind, named("ann"))).collect();
+                world.happen(Message::Choices { kinds, result: Ok(choices) });
+            }
+            Command::Postmortem { number, .. } => {
+                world.happen(Message::Postmortem { number, result: Ok("# 漢字\n".repeat(30)) });
+            }
             Command::EditNote { targets, .. } => {
                 world.happen(Message::NoteWritten { targets, text: Ok(Some("note".into())) });
             }
@@ -131,7 +137,7 @@ fn holds(world: &World) {
     assert!(list.selected.iter().all(|number| list.rows.contains(number)), "what is selected is listed");
     if list.frozen.is_none() {
         let mut anew = list.clone();
-        anew.rebuild(&data.incidents, data.me());
+        anew.rebuild(&data.incidents);
         assert_eq!(anew.rows, list.rows, "{:?}", list.sort);
     }
     let mut counted = data.clone();

@@ -6,17 +6,17 @@ use crate::model::Screen;
 #[test]
 fn what_needs_somebody_is_first_and_the_cursor_stays_on_its_incident() {
     let mut world = World::new(80, 24);
-    assert_eq!(world.listed(), [5, 4, 1, 3, 2]);
+    assert_eq!(world.listed(), [5, 4, 1, 2, 3]);
     world.press("jj");
     assert_eq!(world.model.list.cursor, Some(1));
     world.change(event("incident", &incident(6, "triggered", "high", "new", "web", "ann", 0)));
-    assert_eq!(world.listed(), [6, 5, 4, 1, 3, 2]);
+    assert_eq!(world.listed(), [6, 5, 4, 1, 2, 3]);
     assert_eq!((world.model.list.cursor, world.model.list.at), (Some(1), 3));
     // One that goes leaves its place to the next.
     world.change(event("incident", &incident(1, "resolved", "high", "disk", "database", "ann", 90)));
-    assert_eq!((world.model.list.cursor, world.model.list.at), (Some(3), 3));
+    assert_eq!((world.model.list.cursor, world.model.list.at), (Some(2), 3));
     world.change(event("incident_gone", &json!({"incident_number": 6})));
-    assert_eq!((world.listed(), world.model.list.at), (vec![5, 4, 3, 2], 2));
+    assert_eq!((world.listed(), world.model.list.at), (vec![5, 4, 2, 3], 2));
 }
 
 #[test]
@@ -52,10 +52,10 @@ fn filters_are_tried_as_they_are_typed() {
     for (filter, expected) in [
         ("disk", vec![1]),
         ("DISK", vec![1]),
-        ("!disk", vec![5, 4, 3, 2]),
-        ("disk|lags", vec![1, 2]),
-        ("db.*full", vec![1]),
-        ("full.*db", vec![]),
+        ("!disk", vec![5, 4, 2, 3]),
+        ("disk|lag", vec![1, 2]),
+        ("full.*db", vec![1]),
+        ("db-1.*full", vec![]),
         ("^#4", vec![4]),
         ("low$", vec![3]),
         ("-f ckt500", vec![4]),
@@ -67,7 +67,7 @@ fn filters_are_tried_as_they_are_typed() {
         ("-l assignee=", vec![5]),
         ("-l assignee=ann,urgency=high", vec![1]),
         ("队列", vec![5]),
-        ("", vec![5, 4, 1, 3, 2]),
+        ("", vec![5, 4, 1, 2, 3]),
     ] {
         let mut world = World::new(80, 24);
         world.press("/").press(filter);
@@ -84,7 +84,7 @@ fn a_filter_that_makes_no_sense_says_so_and_escape_brings_back_the_one_before() 
     world.press("/disk<enter>");
     world.sees("filter /disk");
     world.press("/-l colour=red");
-    world.sees("no key is called `colour`");
+    world.sees("unknown key `colour`");
     world.press("<enter>");
     assert!(world.model.overlay.is_some());
     world.press("<esc>");
@@ -126,7 +126,7 @@ fn space_and_ranges_select() {
     assert_eq!((selected(&world), world.model.list.at), (vec![4, 5], 2));
     world.sees("2 selected");
     world.press("vj");
-    assert_eq!(selected(&world), [1, 3, 4, 5]);
+    assert_eq!(selected(&world), [1, 2, 4, 5]);
     world.press("k");
     assert_eq!(selected(&world), [1, 4, 5]);
     world.press("v<esc>");
@@ -147,10 +147,10 @@ fn a_frozen_list_stays_as_it_is_and_counts_what_it_holds_back() {
     world.change(event("incident", &incident(6, "triggered", "high", "new", "web", "ann", 0)));
     world.change(event("incident", &incident(1, "resolved", "high", "disk", "database", "ann", 90)));
     world.change(event("incident_gone", &json!({"incident_number": 3})));
-    assert_eq!(world.listed(), [5, 4, 1, 3, 2]);
+    assert_eq!(world.listed(), [5, 4, 1, 2, 3]);
     world.sees("frozen, 1 new");
     world.sees("✓R");
-    world.sees("#3 is in the archive");
+    world.sees("#3 has been archived");
     world.press("f");
     assert_eq!(world.listed(), [6, 5, 4, 2]);
     world.sees_not("frozen");
@@ -165,9 +165,9 @@ fn it_is_sorted_otherwise_and_what_is_resolved_can_be_shown() {
     }
     world.press("S");
     world.change(event("incident", &incident(4, "resolved", "high", "x", "shop", "", 12)));
-    assert_eq!(world.listed(), [5, 1, 3, 2]);
+    assert_eq!(world.listed(), [5, 1, 2, 3]);
     world.press("R");
-    assert_eq!(world.listed(), [5, 1, 3, 2, 4]);
+    assert_eq!(world.listed(), [5, 1, 2, 3, 4]);
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn what_is_not_told_again_after_a_new_beginning_is_gone() {
         world.change(event("incident", &value));
     }
     world.change(Change::Synced);
-    assert_eq!(world.listed(), [5, 4, 3, 2]);
+    assert_eq!(world.listed(), [5, 4, 2, 3]);
     assert_eq!(world.model.data.counts.triggered, 3);
 }
 
@@ -219,7 +219,7 @@ fn the_palette_finds_screens_and_acts() {
     world.press(":theme mono<enter>");
     assert_eq!(world.model.settings.theme.name, crate::theme::ThemeName::Mono);
     world.press(":xyzzy<enter>");
-    world.sees("nothing is called `xyzzy`");
+    world.sees("unknown command `xyzzy`");
     let mut world = World::new(80, 24);
     world.press(":q<enter>");
     assert!(world.model.quit);

@@ -31,7 +31,7 @@ fn one_whole_at_three_sizes() {
         world.happen(Message::Timeline { number: 4, result: Ok(lines(4)) });
         world.press("<enter>");
         let alert = json!({
-            "summary": "checkout answers 500", "alert_key": "checkout", "severity": "critical",
+            "summary": "checkout is returning 500s", "alert_key": "checkout", "severity": "critical",
             "status": "triggered", "events": 3, "last_event_at": NOW.to_iso(),
             "body": {"cef_details": {"source_origin": "shop-2"}, "details": {"rate": "12 %", "since": 5}},
         });
@@ -49,12 +49,12 @@ fn one_whole_at_three_sizes() {
 
 #[test]
 fn a_long_name_of_a_service_leaves_titles_their_room() {
-    let title = "certificate of shop.example.org ends in 9 days";
+    let title = "certificate for shop.example.org expires in 9d";
     for (width, seen) in [(60, 26), (80, 28), (100, 40), (120, 28), (160, 40), (200, 46)] {
         let mut world = World::bare(width, 24);
         world.greet(false);
         let service = "a service whose name somebody has made of everything that is known of it";
-        world.change(event("incident", &incident(7, "triggered", "high", title, service, "ann", 3)));
+        world.change(event("incident", &incident(1, "triggered", "high", title, service, "ann", 3)));
         world.change(event("incident", &incident(8, "triggered", "high", "x", "web", "ann", 3)));
         world.change(Change::Synced);
         let screen = world.screen();
@@ -64,15 +64,15 @@ fn a_long_name_of_a_service_leaves_titles_their_room() {
     // Short names reserve no extra room.
     let mut world = World::bare(90, 24);
     world.greet(false);
-    world.change(event("incident", &incident(7, "triggered", "high", title, "web", "ann", 3)));
+    world.change(event("incident", &incident(1, "triggered", "high", title, "web", "ann", 3)));
     world.change(Change::Synced);
-    world.sees(&format!("{title}      web"));
+    world.sees(&format!("{title}        web"));
 }
 
 #[test]
 fn details_are_lines_and_all_of_them_can_be_read() {
     let mut world = World::new(60, 24);
-    world.press("<enter>");
+    world.press("x");
     let output: String = (1..=40).map(|n| format!("Labels:\n - node = node-{n}\r\n")).collect();
     let alert = json!({
         "summary": "nodes", "alert_key": "k", "severity": "critical", "status": "triggered",
@@ -130,8 +130,8 @@ fn help_and_palette_and_choices() {
 
 #[test]
 fn the_help_is_the_table() {
-    let mut world = World::new(100, 100);
-    world.press("?");
+    let mut world = World::new(100, 120);
+    world.press("??");
     for action in crate::keys::Action::ALL {
         world.sees(action.binding().help);
     }
@@ -144,13 +144,13 @@ fn other_screens_show_what_is_known() {
         ("2", "default  ann"),
         ("3", "critical"),
         ("5", "59"),
-        ("4", "no message was sent"),
-        ("6", "not known"),
+        ("4", "no notifications since"),
+        ("6", "no data yet"),
     ] {
         world.press(key);
         world.sees(text);
     }
-    let mut sent = entry(4, 9, "notify", "ann was told by e-mail", 5);
+    let mut sent = entry(4, 9, "notify", "Notified ann by email", 5);
     sent["log_entry"]["channel"]["notification"] = json!({"type": "email", "status": "failed"});
     world.change(event("log_entry", &sent));
     world.press("4");
@@ -213,22 +213,22 @@ fn themes_say_the_same_in_their_colours_and_never_by_colour_alone() {
         let theme = world.model.settings.theme;
         let buffer = world.buffer();
         let cell = |text: &str| buffer[find(&buffer, text)].clone();
-        assert_eq!(cell("●T ▲H #1").fg, theme.triggered.fg.unwrap_or(Color::Reset), "{name:?}");
-        assert_eq!(cell("◐A ▲H").fg, theme.acknowledged.fg.unwrap_or(Color::Reset), "{name:?}");
+        assert_eq!(cell("●T ▲ -   #1").fg, theme.triggered.fg.unwrap_or(Color::Reset), "{name:?}");
+        assert_eq!(cell("◐A ▲").fg, theme.acknowledged.fg.unwrap_or(Color::Reset), "{name:?}");
         // The row under the cursor also has a symbol.
         let (x, y) = find(&buffer, "▸");
         assert!(row(&buffer, y).contains("#4"));
-        let marked = buffer[(x + 10, y)].clone();
+        let marked = buffer[(x + 14, y)].clone();
         if name == ThemeName::Mono {
             assert!(marked.modifier.contains(Modifier::REVERSED));
             assert!(buffer.content().iter().all(|cell| cell.fg == Color::Reset && cell.bg == Color::Reset));
         } else {
             assert_eq!(Some(marked.bg), theme.cursor.bg, "{name:?}");
         }
-        looks.insert(format!("{:?}{:?}", cell("●T ▲H #1").fg, marked.bg));
+        looks.insert(format!("{:?}{:?}", cell("●T ▲ -   #1").fg, marked.bg));
         // Letters stand beside the symbols, and the text is the same in each theme.
         world.model.settings.icons = false;
-        world.sees("!T ^H #4");
+        world.sees("!T ^ -   #4");
         assert!(
             world.screen().replace(['队', '列', '訂', '單', '…', '·'], "").is_ascii(),
             "{}",
@@ -250,7 +250,7 @@ fn remapped_keys_are_in_the_footer_and_in_the_help() {
     world.press("x");
     assert_eq!(world.acts().len(), 1);
     world.press("?");
-    world.sees(&format!("{:<16} acknowledge", "x"));
+    world.sees(" x  acknowledge");
 }
 
 /// The link of each cell.

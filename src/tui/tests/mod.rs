@@ -3,9 +3,11 @@
 
 mod acts;
 mod chance;
+mod coordination;
 mod lists;
 mod looks;
 mod offline;
+mod response;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use jiff::tz::TimeZone;
@@ -19,9 +21,11 @@ use ratatui::buffer::Buffer;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::message::{Command, Message};
+use super::message::{Command, Message, Outcome, Receipt};
 use super::model::data::LogLine;
-use super::model::{Model, QueuedAction, Settings};
+use super::model::form::{Choice, ChoiceKind};
+use super::model::read::Reference;
+use super::model::{Incident, Model, Overlay, QueuedAction, Settings};
 pub(crate) use super::testing::{row, script};
 use super::update::update;
 use super::view::view;
@@ -103,6 +107,23 @@ impl World {
             .collect()
     }
 
+    /// The server lists these objects for the open chooser.
+    fn offer(&mut self, choices: &[(ChoiceKind, &str)]) -> &mut Self {
+        let Some(Overlay::Choose(chooser)) = &self.model.overlay else { panic!("{}", self.screen()) };
+        let kinds = chooser.purpose.kinds();
+        assert!(self.commands.contains(&Command::Choices(kinds)));
+        let choices = choices.iter().map(|(kind, name)| Choice::new(*kind, named(name))).collect();
+        self.happen(Message::Choices { kinds, result: Ok(choices) });
+        self
+    }
+
+    /// The server confirms an action, and returns its incidents as the model has them.
+    fn confirm(&mut self, act: &QueuedAction) {
+        let incidents = act.targets.iter().filter_map(|target| self.model.data.incidents.get(&target.number));
+        let receipt = Receipt::Incidents(incidents.cloned().collect());
+        self.happen(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
+    }
+
     fn buffer(&self) -> Buffer {
         draw(&self.model)
     }
@@ -124,6 +145,14 @@ impl World {
     fn listed(&self) -> Vec<u64> {
         self.model.list.rows.clone()
     }
+}
+
+fn named(name: &str) -> Reference {
+    Reference { id: format!("P{}", name.to_uppercase()), name: name.to_owned() }
+}
+
+fn read(value: &Value) -> Incident {
+    Incident::read(&wire(&value["incident"]), None).unwrap()
 }
 
 /// An event of the stream, as the server sends it.
@@ -186,11 +215,11 @@ fn incident(
 
 fn some() -> Vec<Value> {
     vec![
-        incident(1, "triggered", "high", "disk of db-1 is full", "database", "ann", 90),
-        incident(2, "acknowledged", "high", "replica lags by 40 s", "database", "bob", 60),
-        incident(3, "triggered", "low", "certificate ends in 9 days", "web", "ann", 45),
-        incident(4, "triggered", "high", "checkout answers 500", "shop", "carol", 12),
-        incident(5, "triggered", "high", "队列 backlog grows, 訂單 wait", "queue", "", 3),
+        incident(1, "triggered", "high", "disk full on db-1", "database", "ann", 90),
+        incident(2, "acknowledged", "high", "replica lag is 40s", "database", "bob", 60),
+        incident(3, "triggered", "low", "certificate expires in 9 days", "web", "ann", 45),
+        incident(4, "triggered", "high", "checkout is returning 500s", "shop", "carol", 12),
+        incident(5, "triggered", "high", "队列 backlog growing, 訂單 delayed", "queue", "", 3),
     ]
 }
 
@@ -238,7 +267,7 @@ fn lines(number: u64) -> Vec<LogLine> {
     [
         entry(number, 1, "trigger", "triggered by an event of the database", 720),
         entry(number, 2, "assign", "escalated to level 1 of default: assigned to ann", 719),
-        entry(number, 3, "notify", "ann was told by e-mail", 700),
+        entry(number, 3, "notify", "Notified ann by email", 700),
     ]
     .iter()
     .filter_map(|entry| LogLine::read(&wire(&entry["log_entry"])))

@@ -5,7 +5,6 @@ use std::time::Duration;
 use ratatui::style::Modifier;
 
 use super::*;
-use crate::message::Outcome;
 use crate::model::ConnectionState;
 
 fn lose(world: &mut World) {
@@ -28,7 +27,7 @@ fn a_banner_says_since_when_and_how_old_the_data_is() {
     assert!(buffer[(12, row)].modifier.contains(Modifier::DIM), "stale rows are dimmed");
     world.greet(true);
     world.sees_not("offline");
-    world.sees("connected again");
+    world.sees("reconnected");
     assert!(!world.buffer()[(12, row - 1)].modifier.contains(Modifier::DIM));
 }
 
@@ -53,7 +52,7 @@ fn acts_are_queued_shown_and_sent_in_order_with_the_same_keys() {
     world.wait(3);
     let again = world.acts();
     assert_eq!((again[0].key.clone(), again[0].tries), (keys[0].clone(), 1));
-    world.happen(Message::ActionResult { ticket: again[0].ticket, outcome: Outcome::Done(None) });
+    world.confirm(&again[0]);
     assert_eq!(world.acts()[0].key, keys[1]);
 }
 
@@ -62,10 +61,10 @@ fn what_waits_is_taken_back_but_not_what_was_sent() {
     let mut world = World::new(100, 24);
     lose(&mut world);
     world.press("az");
-    world.sees("cancelled before it was sent: acknowledge #5");
+    world.sees("canceled before sending: acknowledge #5");
     assert!(world.model.actions.queue.is_empty());
     world.press("z");
-    world.sees("! offline: only the server can undo what it did");
+    world.sees("! offline: cannot undo an action that was already sent");
     world.press("a");
     world.greet(true);
     let act = world.acts().remove(0);
@@ -81,7 +80,7 @@ fn what_waits_is_not_lost_unasked() {
     let mut world = World::new(100, 24);
     lose(&mut world);
     world.press("aq");
-    world.sees("! 1 action not sent yet would be lost: quit again to quit anyway");
+    world.sees("! 1 action will be discarded: repeat to quit anyway");
     world.press("jq");
     assert!(!world.model.quit);
     world.press("q");
@@ -91,7 +90,7 @@ fn what_waits_is_not_lost_unasked() {
     world.press("aq");
     assert!(!world.model.quit);
     let act = world.acts().remove(0);
-    world.happen(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(None) });
+    world.confirm(&act);
     assert!(world.model.quit);
 }
 
@@ -103,14 +102,14 @@ fn the_queue_is_bounded() {
         world.press("ee");
     }
     assert_eq!(world.model.actions.queue.len(), crate::model::action_queue::WAITING_MAX);
-    world.sees("100 actions are queued already: nothing was added");
+    world.sees("the action queue is full (100 actions)");
 }
 
 #[test]
 fn a_token_that_is_refused_is_said_with_what_to_do() {
     let mut world = World::bare(160, 24);
     world.happen(Message::TokenRejected { reason: "Authentication failed".into() });
-    world.sees("the token is not accepted (Authentication failed): set another in PD_TOKEN");
+    world.sees("token rejected (Authentication failed): set a new one in PD_TOKEN");
     world.press("<ctrl-r>");
     assert_eq!(world.commands.pop(), Some(Command::Reconnect));
 }
@@ -132,10 +131,10 @@ fn what_waits_is_not_lost_by_turning_to_another_context_unless_that_is_meant() {
     world.model.settings.contexts = vec!["lab".into(), "prod".into()];
     lose(&mut world);
     world.press("a:context lab<enter>");
-    world.sees("1 action not sent yet would be lost: switch again to switch anyway");
+    world.sees("1 action will be discarded: repeat to switch anyway");
     assert!(!turns(&world));
     world.press("q");
-    world.sees("would be lost: quit again to quit anyway");
+    world.sees("will be discarded: repeat to quit anyway");
     world.press(":context lab<enter>");
     assert!(!turns(&world), "what was asked for before was another thing");
     world.press(":context lab<enter>");

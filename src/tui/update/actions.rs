@@ -1,21 +1,35 @@
 //! Actions: requested, confirmed when necessary, queued, answered, undone.
 
-use crate::keys::Key;
-use crate::message::{Command, Outcome};
-use crate::model::action_queue::{IncidentAction, Target, WAITING_MAX, describe_targets};
-use crate::model::picker::Picker;
+use super::{forms, report};
+use crate::keys::{Action, Key};
+use crate::message::{Command, Outcome, Receipt};
+use crate::model::action_queue::{
+    Operation, PartialResult, QueuedAction, TARGETS_MAX, Target, WAITING_MAX, describe_targets,
+};
+use crate::model::form::ChoicePurpose;
+use crate::model::incident::Responder;
 use crate::model::read::names;
 use crate::model::{ConnectionState, Incident, Model, Overlay, Screen, Status};
 use crate::text::clean;
 
+/// Shows the reason if it returns `false`.
+pub(super) fn may_act(model: &mut Model) -> bool {
+    let Some(why) = model.read_only() else { return true };
+    model.show_error(format!("{why}: actions are disabled"));
+    false
+}
+
+/// Shows the reason if it returns `false`.
+pub(super) fn is_on_incidents(model: &mut Model) -> bool {
+    if model.screen != Screen::Incidents {
+        model.show_error("only available on the incidents screen: press 1");
+    }
+    model.screen == Screen::Incidents
+}
+
 /// The incidents that an action applies to; shows a message with the reason if there are none.
 fn targets(model: &mut Model, fits: impl Fn(&Incident) -> bool, otherwise: &str) -> Option<Vec<Target>> {
-    if let Some(why) = model.read_only() {
-        model.show_error(format!("{why}: nothing can be changed from here"));
-        return None;
-    }
-    if model.screen != Screen::Incidents {
-        model.show_error("this works only on incidents: press 1");
+    if !may_act(model) || !is_on_incidents(model) {
         return None;
     }
     let numbers = match &model.detail {
@@ -25,20 +39,16 @@ fn targets(model: &mut Model, fits: impl Fn(&Incident) -> bool, otherwise: &str)
     let meant: Vec<&Incident> =
         numbers.iter().filter_map(|number| model.data.incidents.get(number)).collect();
     let one = (meant.len() == 1).then(|| meant[0].number);
-    let targets: Vec<_> = meant.iter().filter(|it| fits(it)).map(|it| target(it)).collect();
+    let targets: Vec<_> = meant.iter().copied().filter(|incident| fits(incident)).map(Target::of).collect();
     if targets.is_empty() {
         model.show_message(match one {
             Some(number) => format!("#{number} {otherwise}"),
-            None if meant.is_empty() => "nothing is under the cursor".to_owned(),
-            None => format!("each of them {otherwise}"),
+            None if meant.is_empty() => "no incident selected".to_owned(),
+            None => format!("every selected incident {otherwise}"),
         });
         return None;
     }
     Some(targets)
-}
-
-fn target(incident: &Incident) -> Target {
-    Target { number: incident.number, id: incident.id.clone(), level: incident.level }
 }
 
 fn is_open(incident: &Incident) -> bool {
@@ -46,57 +56,66 @@ fn is_open(incident: &Incident) -> bool {
 }
 
 pub(super) fn acknowledge(model: &mut Model, key: Option<Key>) {
-    let fits = |it: &Incident| matches!(it.status, Status::Triggered | Status::Held);
+    // A requested responder joins by acknowledging, even if someone else already has.
+    let me = model.data.me().map(str::to_owned);
+    let fits = |incident: &Incident| {
+        let is_requested = incident.responder(me.as_deref()).is_some_and(Responder::is_pending);
+        matches!(incident.status, Status::Triggered | Status::Held)
+            || (is_requested && incident.status.is_open())
+    };
     let otherwise = already(model);
     if let Some(targets) = targets(model, fits, &otherwise) {
-        confirm_or_queue(model, IncidentAction::Acknowledge, targets, key);
+        confirm_or_queue(model, Operation::Acknowledge, targets, key);
     }
 }
 
 pub(super) fn resolve(model: &mut Model, key: Option<Key>) {
-    if let Some(targets) = targets(model, is_open, "is resolved already") {
-        confirm(model, IncidentAction::Resolve, targets, key);
+    if let Some(targets) = targets(model, is_open, "is already resolved") {
+        confirm(model, Operation::Resolve, targets, key);
     }
 }
 
 /// Pages the next level. Where none has one, it offers to assign instead.
 pub(super) fn escalate(model: &mut Model, key: Option<Key>, commands: &mut Vec<Command>) {
-    let Some(mut targets) = targets(model, is_open, "is resolved already") else { return };
+    let Some(mut targets) = targets(model, is_open, "is already resolved") else { return };
     let all = describe_targets(&targets);
     targets.retain(|target| model.data.incidents.get(&target.number).is_some_and(|it| !it.is_on_last_level));
     if !targets.is_empty() {
-        return confirm(model, IncidentAction::Escalate, targets, key);
+        return confirm(model, Operation::Escalate, targets, key);
     }
-    model.show_message(format!("there is no further level for {all}: choose who is paged instead"));
+    model.show_message(format!("cannot escalate {all} further: choose who to page"));
     assign(model, commands);
 }
 
 /// `is acknowledged already by ann`
 fn already(model: &Model) -> String {
     match model.current() {
-        Some(it) if !it.status.is_open() => "is resolved already".to_owned(),
+        Some(it) if !it.status.is_open() => "is already resolved".to_owned(),
         Some(it) if !it.acknowledged_by.is_empty() => {
-            format!("is acknowledged already by {}", names(&it.acknowledged_by))
+            format!("is already acknowledged by {}", names(&it.acknowledged_by))
         }
-        Some(_) | None => "is acknowledged already".to_owned(),
+        Some(_) | None => "is already acknowledged".to_owned(),
     }
 }
 
 /// Opens the choice of assignees.
 pub(super) fn assign(model: &mut Model, commands: &mut Vec<Command>) {
-    let Some(targets) = targets(model, is_open, "is resolved already") else { return };
-    if !matches!(model.connection, ConnectionState::Live) {
-        return model.show_error("offline: possible assignees are not known");
+    if let Some(targets) = targets(model, is_open, "is already resolved") {
+        forms::choose(model, ChoicePurpose::Assign(targets), commands);
     }
-    let picker = Picker::new(Vec::new());
-    model.overlay = Some(Overlay::Assign { targets, picker, chosen: Vec::new(), asking: true });
-    commands.push(Command::Assignees);
+}
+
+pub(super) fn priority(model: &mut Model, commands: &mut Vec<Command>) {
+    if let Some(targets) = targets(model, is_open, "is already resolved") {
+        forms::choose(model, ChoicePurpose::Priority(targets), commands);
+    }
 }
 
 /// Opens the choice of a duration.
 pub(super) fn snooze(model: &mut Model) {
-    if let Some(targets) = targets(model, is_open, "is resolved already") {
-        model.overlay = Some(Overlay::Snooze { targets, picker: super::dialogue::durations() });
+    if let Some(targets) = targets(model, is_open, "is already resolved") {
+        let picker = super::dialogue::durations(&[15, 30, 60, 120, 240, 480, 720, 1440, 2880, 10_080]);
+        model.overlay = Some(Overlay::Snooze { targets, picker });
     }
 }
 
@@ -113,71 +132,70 @@ pub(super) fn note(model: &mut Model, commands: &mut Vec<Command>) {
 /// Handles the note from the editor.
 pub(super) fn note_written(model: &mut Model, targets: &[Target], text: Result<Option<String>, String>) {
     match text {
-        Err(reason) => model.show_error(format!("no note was written: {reason}")),
-        Ok(None) => model.show_message("nothing was written: no note"),
-        Ok(Some(text)) => queue(model, &IncidentAction::Note(text), targets),
+        Err(reason) => model.show_error(format!("note not saved: {reason}")),
+        Ok(None) => model.show_message("empty note discarded"),
+        Ok(Some(text)) => queue(model, &Operation::Note(text), targets),
     }
 }
 
 /// Merges the selected incidents into the one under the cursor.
 pub(super) fn merge(model: &mut Model, key: Option<Key>) {
-    let Some(mut targets) = targets(model, is_open, "is resolved already") else { return };
-    let into = model.current().filter(|it| is_open(it)).map(target);
+    let Some(mut targets) = targets(model, is_open, "is already resolved") else { return };
+    let into = model.current().filter(|incident| is_open(incident)).map(Target::of);
     let Some(into) = into.filter(|_| model.detail.is_none() && !model.list.selected.is_empty()) else {
-        return model
-            .show_message("select what to merge with space, go to the one that stays, and merge then");
+        return model.show_message("press Space to select incidents, highlight the one to keep, then merge");
     };
     targets.retain(|it| it.number != into.number);
     if targets.is_empty() {
-        return model.show_message(format!("select more than #{}, which stays", into.number));
+        return model.show_message(format!("select other incidents to merge into #{}", into.number));
     }
-    confirm(model, IncidentAction::Merge(into), targets, key);
+    confirm(model, Operation::Merge(into), targets, key);
 }
 
 /// Queues an action; for several incidents it first asks for confirmation.
 pub(super) fn confirm_or_queue(
     model: &mut Model,
-    deed: IncidentAction,
+    operation: Operation,
     targets: Vec<Target>,
     key: Option<Key>,
 ) {
     if targets.len() > 1 {
-        confirm(model, deed, targets, key);
+        confirm(model, operation, targets, key);
     } else {
-        queue(model, &deed, &targets);
+        queue(model, &operation, &targets);
     }
 }
 
-fn confirm(model: &mut Model, deed: IncidentAction, targets: Vec<Target>, again: Option<Key>) {
-    model.overlay = Some(Overlay::Confirm { deed, targets, again });
+pub(super) fn confirm(model: &mut Model, operation: Operation, targets: Vec<Target>, again: Option<Key>) {
+    model.overlay = Some(Overlay::Confirm { operation, targets, again });
 }
 
 /// Adds an action to the queue, which is sent at once if the server is connected.
-pub(super) fn queue(model: &mut Model, deed: &IncidentAction, targets: &[Target]) {
-    if !model.actions.add(deed, targets, model.now) {
-        return model.show_error(format!("{WAITING_MAX} actions are queued already: nothing was added"));
+pub(super) fn queue(model: &mut Model, operation: &Operation, targets: &[Target]) {
+    if !model.actions.add(operation, targets, model.now) {
+        return model.show_error(format!("the action queue is full ({WAITING_MAX} actions)"));
     }
     model.list.selected.clear();
     model.list.range = None;
     if !matches!(model.connection, ConnectionState::Live) {
-        let what = deed.description(targets);
-        model.show_message(format!("queued: {what}; sent when the server is back"));
+        let what = operation.description(targets);
+        model.show_message(format!("queued: {what}; will be sent on reconnect"));
     }
 }
 
 /// Cancels the last queued action, or asks the server to undo the last one.
 pub(super) fn undo(model: &mut Model) {
-    if let Some(why) = model.read_only() {
-        return model.show_error(format!("{why}: nothing can be changed from here"));
+    if !may_act(model) {
+        return;
     }
     if let Some(act) = model.actions.cancel_last() {
         let what = act.action.description(&act.targets);
-        return model.show_message(format!("cancelled before it was sent: {what}"));
+        return model.show_message(format!("canceled before sending: {what}"));
     }
     if !matches!(model.connection, ConnectionState::Live) {
-        return model.show_error("offline: only the server can undo what it did");
+        return model.show_error("offline: cannot undo an action that was already sent");
     }
-    queue(model, &IncidentAction::Undo, &[]);
+    queue(model, &Operation::Undo, &[]);
 }
 
 /// Handles the result of an action.
@@ -185,23 +203,64 @@ pub(super) fn handle_result(model: &mut Model, ticket: u64, outcome: Outcome) {
     match outcome {
         Outcome::Unreachable { reason, again_in } => {
             model.actions.retry_later(ticket, model.now, again_in);
-            model.show_error(format!("the server is unreachable; trying again later: {}", clean(&reason)));
+            model.show_error(format!("server unreachable, will retry: {}", clean(&reason)));
         }
-        Outcome::Done(said) => {
+        Outcome::Done(receipt) => {
             let Some(act) = model.actions.complete(ticket) else { return };
-            let undo = if act.action.can_be_undone() {
-                let key = model.settings.keymap.first(crate::keys::Action::Undo);
-                key.map(|key| format!(" ({key} undoes it)")).unwrap_or_default()
-            } else {
-                String::new()
-            };
-            let done = said.map_or_else(|| act.action.done_description(&act.targets), |it| clean(&it));
-            model.show_message(done + &undo);
+            reload_affected(model, &act);
+            show_result(model, act, receipt);
         }
         Outcome::Failed(reason) => {
             let Some(act) = model.actions.complete(ticket) else { return };
             let what = act.action.description(&act.targets);
             model.show_error(format!("cannot {what}: {}", clean(&reason)));
+            forms::reopen_rejected(model, act, &reason);
         }
+    }
+}
+
+/// Requests the data that the action may have changed and that the change stream does not carry.
+fn reload_affected(model: &mut Model, act: &QueuedAction) {
+    if act.targets.is_empty() {
+        model.overview.mark_outdated();
+        model.oncall_data.mark_outdated();
+    }
+    if matches!(act.action, Operation::Note(_) | Operation::StatusUpdate(_)) {
+        for target in &act.targets {
+            // A resolved incident may be archived, and the stream has no entries for those.
+            if model.data.incidents.get(&target.number).is_some_and(|incident| !is_open(incident)) {
+                model.timelines.reload(target.number);
+            }
+        }
+    }
+}
+
+fn show_result(model: &mut Model, act: QueuedAction, mut receipt: Receipt) {
+    let QueuedAction { action, mut targets, batch, .. } = act;
+    if let Receipt::Incidents(incidents) = &mut receipt {
+        if let Some(earlier) = model.actions.partial.take().filter(|earlier| earlier.batch == batch) {
+            targets.splice(0..0, earlier.targets);
+            incidents.splice(0..0, earlier.incidents);
+        }
+        if model.actions.queue.front().is_some_and(|next| next.batch == batch) {
+            model.actions.partial =
+                Some(PartialResult { batch, targets, incidents: std::mem::take(incidents) });
+            return;
+        }
+    }
+    let report = report::of(model, &action, &targets, receipt);
+    let mut text = report.text;
+    for warning in &report.warnings {
+        text += &format!("; {warning}");
+    }
+    // The server undoes one request, which is only a part of an action that was split.
+    let can_undo = action.can_be_undone() && report.has_changed && targets.len() <= TARGETS_MAX;
+    if let Some(key) = model.settings.keymap.first(Action::Undo).filter(|_| can_undo) {
+        text += &format!(" ({key} to undo)");
+    }
+    if report.warnings.is_empty() {
+        model.show_message(text);
+    } else {
+        model.show_error(text);
     }
 }

@@ -3,17 +3,18 @@
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use tui_input::Input;
 
-use super::{actions, browse, filter, palette};
+use super::{actions, browse, filter, forms, palette};
 use crate::keys::{Action, Key};
 use crate::message::Command;
-use crate::model::action_queue::IncidentAction;
-use crate::model::overlay::Assignee;
+use crate::model::action_queue::Operation;
+use crate::model::detail::Loaded;
 use crate::model::picker::{self, Picker};
 use crate::model::{Model, Overlay};
 use crate::text::{clean, span};
+use crate::view;
 
-/// Maximum duration of a snooze in seconds.
-const SNOOZE_MAX: u64 = 7 * 86_400;
+/// Maximum duration of a snooze or an override in seconds.
+const DURATION_MAX: u64 = 7 * 86_400;
 
 pub(super) fn press(
     model: &mut Model,
@@ -49,15 +50,36 @@ fn stays(
     match (overlay, event.code) {
         // It handles its own keys.
         (Overlay::Filter { .. }, _) => return false,
-        (Overlay::Confirm { deed, targets, again }, code) => {
+        (Overlay::Confirm { operation, targets, again }, code) => {
             let yes = matches!(code, KeyCode::Enter | KeyCode::Char('y')) || Some(key) == *again;
             if yes {
-                actions::queue(model, deed, targets);
+                actions::queue(model, operation, targets);
             }
             // Other keys are ignored.
             return !yes && !matches!(code, KeyCode::Char('n' | 'q'));
         }
-        (Overlay::Help { offset }, _) => return scroll_help(model, offset, action),
+        (Overlay::Help { offset, is_complete }, _) if action == Some(Action::Help) && !*is_complete => {
+            *is_complete = true;
+            *offset = 0;
+        }
+        // Any other key closes the help, and does nothing else.
+        (Overlay::Help { offset, is_complete }, _) => {
+            return scroll(model, offset, view::help::lines(model, *is_complete).len(), action);
+        }
+        (Overlay::Postmortem { .. }, _) if action == Some(Action::Quit) => return false,
+        (Overlay::Postmortem { number, markdown: Loaded::Ready(markdown), offset }, _) => match action {
+            Some(Action::Postmortem) => {
+                commands.push(Command::SavePostmortem { number: *number, markdown: markdown.clone() });
+            }
+            Some(Action::Copy) => {
+                model.show_message("sent the draft to the clipboard");
+                commands.push(Command::Copy(markdown.clone()));
+            }
+            _ => {
+                scroll(model, offset, view::document::lines(model, markdown).len(), action);
+            }
+        },
+        (Overlay::Postmortem { .. }, _) => {}
         (Overlay::Palette(picker), KeyCode::Enter) => {
             palette::run_selected(model, picker, commands);
             return false;
@@ -70,35 +92,26 @@ fn stays(
             }
         }
         (Overlay::Palette(picker), _) => picker.press(event),
-        (Overlay::Assign { targets, picker, chosen, .. }, KeyCode::Enter) => {
-            let deed = match picker.current() {
-                _ if !chosen.is_empty() => IncidentAction::AssignUsers(chosen.clone()),
-                Some((_, Assignee::User(user))) => IncidentAction::AssignUsers(vec![user.clone()]),
-                Some((_, Assignee::Policy(policy))) => IncidentAction::AssignPolicy(policy.clone()),
-                None => return true,
-            };
-            actions::confirm_or_queue(model, deed, targets.clone(), None);
-            return false;
-        }
-        (Overlay::Assign { picker, chosen, .. }, KeyCode::Tab) => {
-            if let Some((_, Assignee::User(user))) = picker.current() {
-                match chosen.iter().position(|it| it == user) {
-                    Some(place) => drop(chosen.remove(place)),
-                    None => chosen.push(user.clone()),
-                }
-                picker.move_by(1);
-            }
-        }
-        (Overlay::Assign { picker, .. }, _) => picker.press(event),
+        (Overlay::Choose(chooser), _) => return forms::press_in_chooser(model, chooser, event, commands),
+        (Overlay::Prompt(prompt), _) => return forms::press_in_prompt(model, prompt, event),
         (Overlay::Snooze { targets, picker }, KeyCode::Enter) => {
             let Some(seconds) = duration(picker) else {
                 model.show_error("expected 1s to 7d, such as 45m or 8h");
                 return true;
             };
-            actions::confirm_or_queue(model, IncidentAction::Snooze(seconds), targets.clone(), None);
+            actions::confirm_or_queue(model, Operation::Snooze(seconds), targets.clone(), None);
             return false;
         }
-        (Overlay::Snooze { picker, .. }, _) => picker.press(event),
+        (Overlay::Override { schedule, picker }, KeyCode::Enter) => {
+            let Some(seconds) = duration(picker) else {
+                model.show_error("expected 1s to 7d, such as 45m or 8h");
+                return true;
+            };
+            let user_id = model.data.me().unwrap_or_default().to_owned();
+            actions::queue(model, &Operation::Override { schedule: schedule.clone(), user_id, seconds }, &[]);
+            return false;
+        }
+        (Overlay::Snooze { picker, .. } | Overlay::Override { picker, .. }, _) => picker.press(event),
         (Overlay::Copy(picker), KeyCode::Enter) => {
             browse::copied(model, picker, commands);
             return false;
@@ -118,29 +131,30 @@ fn stays(
 /// The typed duration, or else the selected one.
 fn duration(picker: &Picker<u64>) -> Option<u64> {
     let typed = picker.input.value().trim();
-    let seconds = match pd_base::config::duration(typed) {
+    let seconds = match pd_base::time::parse::length(typed) {
         Ok(typed) => typed.as_secs(),
         Err(_) => picker.current()?.1,
     };
-    (1..=SNOOZE_MAX).contains(&seconds).then_some(seconds)
+    (1..=DURATION_MAX).contains(&seconds).then_some(seconds)
 }
 
-/// The durations to choose from.
-pub(super) fn durations() -> Picker<u64> {
-    const MINUTE: u64 = 60;
-    let offered = [15, 30, 60, 120, 240, 480, 720, 1440, 2880, 10_080].map(|minutes| minutes * MINUTE);
-    Picker::new(offered.into_iter().map(|seconds| (span(seconds), seconds)).collect())
+/// A choice among these numbers of minutes.
+pub(super) fn durations(minutes: &[u64]) -> Picker<u64> {
+    Picker::new(minutes.iter().map(|minutes| (span(minutes * 60), minutes * 60)).collect())
 }
 
-/// Scrolls the help; any other key closes it, and does nothing else.
-fn scroll_help(model: &Model, offset: &mut usize, action: Option<Action>) -> bool {
-    let last = crate::view::help::lines(model).len().saturating_sub(1);
-    let page = usize::from(model.height / 2).max(1);
+/// Scrolls a text of this many lines in a box; returns whether the action is one that scrolls.
+fn scroll(model: &Model, offset: &mut usize, lines: usize, action: Option<Action>) -> bool {
+    let height = view::document::height(model);
+    let last = lines.saturating_sub(height);
+    let half = (height / 2).max(1);
     let to = match action {
         Some(Action::Down) => *offset + 1,
         Some(Action::Up) => offset.saturating_sub(1),
-        Some(Action::PageDown | Action::HalfPageDown) => *offset + page,
-        Some(Action::PageUp | Action::HalfPageUp) => offset.saturating_sub(page),
+        Some(Action::HalfPageDown) => *offset + half,
+        Some(Action::HalfPageUp) => offset.saturating_sub(half),
+        Some(Action::PageDown) => *offset + height,
+        Some(Action::PageUp) => offset.saturating_sub(height),
         Some(Action::Top) => 0,
         Some(Action::Bottom) => last,
         _ => return false,
@@ -153,33 +167,17 @@ pub(super) fn paste(model: &mut Model, text: &str) {
     let text = clean(text);
     match &mut model.overlay {
         Some(Overlay::Filter { input, .. }) => {
-            picker::paste(input, &text);
+            picker::paste(input, &text, picker::INPUT_MAX);
             filter::apply_input(model);
         }
         Some(Overlay::Palette(picker)) => picker.paste(&text),
-        Some(Overlay::Assign { picker, .. }) => picker.paste(&text),
-        Some(Overlay::Snooze { picker, .. }) => picker.paste(&text),
+        Some(Overlay::Choose(chooser)) => chooser.picker.paste(&text),
+        Some(Overlay::Prompt(prompt)) => picker::paste(&mut prompt.input, &text, prompt.purpose.chars_max()),
+        Some(Overlay::Snooze { picker, .. } | Overlay::Override { picker, .. }) => picker.paste(&text),
         // Pasted text must not be taken for keys.
-        None | Some(Overlay::Copy(_) | Overlay::Confirm { .. } | Overlay::Help { .. }) => {}
-    }
-}
-
-/// Handles the users and policies that incidents can be assigned to.
-pub(super) fn assignees(model: &mut Model, result: Result<Vec<Assignee>, String>) {
-    let Some(Overlay::Assign { picker, asking, .. }) = &mut model.overlay else { return };
-    *asking = false;
-    match result {
-        Ok(all) => {
-            let name = |it: &Assignee| match it {
-                Assignee::User(user) => user.name.clone(),
-                Assignee::Policy(policy) => format!("{} (escalation policy)", policy.name),
-            };
-            picker.choices = all.into_iter().map(|it| (name(&it), it)).collect();
-            picker.apply_filter();
-        }
-        Err(reason) => {
-            model.overlay = None;
-            model.show_error(format!("cannot list users: {reason}"));
-        }
+        None
+        | Some(
+            Overlay::Copy(_) | Overlay::Confirm { .. } | Overlay::Help { .. } | Overlay::Postmortem { .. },
+        ) => {}
     }
 }

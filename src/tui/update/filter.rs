@@ -71,6 +71,5 @@ pub(super) fn set(model: &mut Model, filter: Filter) {
 
 /// Rebuilds the list.
 pub(super) fn rebuild(model: &mut Model) {
-    let me = model.data.me().map(str::to_owned);
-    model.list.rebuild(&model.data.incidents, me.as_deref());
+    model.list.rebuild(&model.data.incidents);
 }

@@ -4,9 +4,10 @@ use crossterm::event::{KeyEvent, KeyEventKind};
 use strum::VariantArray;
 
 use super::moves::{self, Move};
-use super::{actions, browse, dialogue, filter, palette, screens};
+use super::{actions, browse, coordinate, dialogue, filter, forms, palette, screens, shifts};
 use crate::keys::{Action, Key};
 use crate::message::Command;
+use crate::model::form::{ChoicePurpose, ShiftTask};
 use crate::model::{ConnectionState, Focus, List, Model, Overlay, Screen};
 use crate::text::count;
 use crate::theme::{Theme, ThemeName};
@@ -31,7 +32,7 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
     if !matches!(action, A::Quit | A::Palette) {
         model.pending_exit = None;
     }
-    if screens::perform(model, action, commands) {
+    if screens::perform(model, action) {
         return;
     }
     match action {
@@ -54,6 +55,20 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
         A::Note => actions::note(model, commands),
         A::Merge => actions::merge(model, key),
         A::Undo => actions::undo(model),
+        A::Priority => actions::priority(model, commands),
+        A::RequestResponders => coordinate::request_responders(model, commands),
+        A::Join => coordinate::reply(model, true),
+        A::Decline => coordinate::reply(model, false),
+        A::Lead => coordinate::lead(model, commands),
+        A::Bridge => coordinate::bridge(model),
+        A::Update => coordinate::status_update(model, commands),
+        A::Rename => coordinate::rename(model),
+        A::Postmortem => browse::postmortem(model, commands),
+        A::Page => choose(model, ChoicePurpose::Page, commands),
+        A::Override => shifts::start(model, ShiftTask::Override, commands),
+        A::RequestCover => shifts::start(model, ShiftTask::RequestCover, commands),
+        A::AcceptCover => choose(model, ChoicePurpose::AcceptCover, commands),
+        A::HandoffNote => shifts::start(model, ShiftTask::HandoffNote, commands),
         A::Select => select(model, |list| {
             list.toggle();
             list.move_by(1);
@@ -71,10 +86,15 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
             let thawed = model.list.frozen.take().is_some();
             model.list.frozen = (!thawed).then(Default::default);
         }),
-        A::ShowResolved => arrange(model, |model| model.list.show_resolved = !model.list.show_resolved),
+        A::ShowResolved => arrange(model, |model| {
+            model.list.show_resolved = !model.list.show_resolved;
+            model.data.wants_resolved = model.list.show_resolved;
+        }),
+        A::Mine => arrange(model, |model| model.list.only_mine = !model.list.only_mine),
+        A::Unfold => browse::unfold(model),
         A::Expand => model.expanded = next(model.expanded),
-        A::Wider => model.show_message("only the on-call screen can show a longer or a shorter time"),
-        A::Open => browse::detail(model, commands),
+        A::Wider => model.show_message("zoom is only available on the on-call screen"),
+        A::Open => browse::detail(model),
         A::Back => back(model),
         A::Browse => browse::browse(model, commands),
         A::Copy => browse::copy(model),
@@ -84,13 +104,14 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
         A::Notifications => open_screen(model, Screen::Notifications),
         A::Rate => open_screen(model, Screen::Rate),
         A::Nodes => open_screen(model, Screen::Nodes),
+        A::Me => open_screen(model, Screen::Me),
         A::Theme => set_theme(model, next(model.settings.theme.name)),
         A::Reconnect => {
             model.show_message("connecting");
             commands.push(Command::Reconnect);
         }
         A::Redraw => commands.push(Command::Redraw),
-        A::Help => model.overlay = Some(Overlay::Help { offset: 0 }),
+        A::Help => model.overlay = Some(Overlay::Help { offset: 0, is_complete: false }),
         A::Suspend => commands.push(Command::Suspend),
         A::Quit => exit(model, Command::Quit, commands),
     }
@@ -99,6 +120,15 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
 pub(super) fn open_screen(model: &mut Model, screen: Screen) {
     model.detail = None;
     model.screen = screen;
+    if screen == Screen::Me {
+        model.overview.mark_outdated();
+    }
+}
+
+fn choose(model: &mut Model, purpose: ChoicePurpose, commands: &mut Vec<Command>) {
+    if actions::may_act(model) {
+        forms::choose(model, purpose, commands);
+    }
 }
 
 pub(super) fn set_theme(model: &mut Model, name: ThemeName) {
@@ -119,13 +149,13 @@ pub(super) fn exit(model: &mut Model, end: Command, commands: &mut Vec<Command>)
         let live = matches!(model.connection, ConnectionState::Live);
         let text = match (&end, live) {
             (Command::SwitchContext(name), true) => {
-                format!("{acts} in progress: switching to {name} afterwards; switch again to switch at once")
+                format!("{acts} in progress: switching to {name} when done; repeat to switch now")
             }
-            (_, true) => format!("{acts} in progress: quitting afterwards; quit again to quit at once"),
+            (_, true) => format!("{acts} in progress: quitting when done; repeat to quit now"),
             (Command::SwitchContext(_), false) => {
-                format!("{acts} not sent yet would be lost: switch again to switch anyway")
+                format!("{acts} will be discarded: repeat to switch anyway")
             }
-            (_, false) => format!("{acts} not sent yet would be lost: quit again to quit anyway"),
+            (_, false) => format!("{acts} will be discarded: repeat to quit anyway"),
         };
         model.pending_exit = Some(end);
         return if live { model.show_message(text) } else { model.show_error(text) };
@@ -149,7 +179,7 @@ fn select(model: &mut Model, change: impl FnOnce(&mut List)) {
 /// Changes which incidents are listed, and in which order.
 fn arrange(model: &mut Model, change: impl FnOnce(&mut Model)) {
     if model.screen != Screen::Incidents {
-        return model.show_message("only incidents can be sorted and frozen");
+        return model.show_message("only available on the incidents screen: press 1");
     }
     change(model);
     filter::rebuild(model);

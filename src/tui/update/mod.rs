@@ -2,13 +2,17 @@
 
 mod actions;
 mod browse;
+mod coordinate;
 mod dialogue;
 mod filter;
+mod forms;
 mod keyboard;
 mod mouse;
 mod moves;
 mod palette;
+mod report;
 mod screens;
+mod shifts;
 mod stream;
 
 use std::time::Duration;
@@ -23,11 +27,17 @@ const NOTICE_DURATION: Duration = Duration::from_secs(8);
 /// How long errors are shown.
 const ERROR_DURATION: Duration = Duration::from_secs(20);
 
+/// After this time without input, the list no longer scrolls to follow the cursor.
+const IDLE_AFTER: Duration = Duration::from_secs(30);
+
 /// Updates the model; returns the commands to execute.
 pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
     let mut commands = Vec::new();
     // Changes come by the thousand: the screen is updated with the tick before the next frame.
     let settles = !matches!(message, Message::Change(_));
+    if matches!(message, Message::Key(_) | Message::Mouse(_)) {
+        model.last_input_at = Some(model.now);
+    }
     match message {
         Message::Tick(now) => tick(model, now),
         Message::Key(event) => keyboard::press(model, &event, &mut commands),
@@ -42,12 +52,13 @@ pub fn update(model: &mut Model, message: Message) -> Vec<Command> {
         Message::Disconnected { reason, retry_in } => stream::set_disconnected(model, reason, retry_in),
         Message::TokenRejected { reason } => model.connection = ConnectionState::TokenRejected { reason },
         Message::Timeline { number, result } => model.timelines.answered(number, result),
-        Message::Alerts { number, result } => {
-            if let Some(detail) = model.detail.as_mut().filter(|detail| detail.number == number) {
-                detail.alerts = result.map_or_else(Loaded::Failed, Loaded::Ready);
-            }
-        }
-        Message::Assignees(result) => dialogue::assignees(model, result),
+        Message::Alerts { number, result } => browse::alerts_loaded(model, number, result),
+        Message::Summary { number, result } => browse::summary_loaded(model, number, result),
+        Message::Postmortem { number, result } => browse::postmortem_loaded(model, number, result),
+        Message::Overview(result) => shifts::overview_loaded(model, result),
+        Message::RecentlyResolved(result) => stream::resolved_loaded(model, result),
+        Message::Choices { kinds, result } => forms::choices_loaded(model, kinds, result),
+        Message::Hint { purpose, hint } => forms::hint_loaded(model, &purpose, hint),
         Message::OnCallData { window, result } => {
             let now = model.now;
             model.oncall_data.answered(window, result, now);
@@ -94,10 +105,25 @@ fn tick(model: &mut Model, now: pd_base::time::Timestamp) {
 /// Updates what depends on the rest of the model: requests data to show, and keeps cursors on the screen.
 fn refresh(model: &mut Model, commands: &mut Vec<Command>) {
     load_timeline(model, commands);
+    browse::load_details(model, commands);
+    shifts::refresh(model, commands);
+    if matches!(model.connection, ConnectionState::Live) && std::mem::take(&mut model.data.wants_resolved) {
+        commands.push(Command::RecentlyResolved);
+    }
     moves::stay_at_end(model);
     let layout = layout::of(model);
+    keep_top_visible(model, usize::from(layout.rows()));
     model.list.scroll(usize::from(layout.rows()));
     screens::refresh(model, commands);
+}
+
+/// New incidents push the cursor down. On an unattended screen, following it would scroll the most important ones away.
+fn keep_top_visible(model: &mut Model, height: usize) {
+    let is_idle = model.last_input_at.is_none_or(|at| model.now.since(at) >= IDLE_AFTER);
+    let is_in_use = model.detail.is_some() || model.overlay.is_some() || !model.list.selected.is_empty();
+    if is_idle && !is_in_use && height > 0 && model.list.offset == 0 && model.list.at >= height {
+        model.list.move_to(0);
+    }
 }
 
 fn load_timeline(model: &mut Model, commands: &mut Vec<Command>) {

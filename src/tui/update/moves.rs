@@ -48,7 +48,7 @@ pub(super) fn go(model: &mut Model, to: Move) {
     }
     match layout.timeline {
         Some(area) if model.focus == Focus::Timeline => {
-            let page = usize::from(area.height.saturating_sub(1));
+            let page = view::timeline::page_height(model, area);
             let places = (view::timeline::lines(model, area.width).len() + 1).saturating_sub(page).max(1);
             let at = (places - 1).saturating_sub(model.timelines.scrolled);
             model.timelines.scrolled = places - 1 - to.from(at, places, page);

@@ -52,7 +52,7 @@ pub(super) fn run_selected(model: &mut Model, picker: &Picker<PaletteEntry>, com
         }
         None => {
             let typed = crate::text::clean(picker.input.value());
-            model.show_error(format!("nothing is called `{typed}`"));
+            model.show_error(format!("unknown command `{typed}`"));
         }
     }
 }

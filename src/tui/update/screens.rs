@@ -1,15 +1,15 @@
 //! Keys of the other screens, and the data that these screens load.
 
-use super::{browse, filter, keyboard};
+use super::{actions, browse, filter, keyboard};
 use crate::keys::Action;
 use crate::message::Command;
 use crate::model::pane::Frozen;
 use crate::model::read::Reference;
-use crate::model::{ConnectionState, Filter, Focus, Model, Screen};
-use crate::view::{self, layout, notifications, oncall, services};
+use crate::model::{ConnectionState, Filter, Focus, Model, Operation, Screen};
+use crate::view::{self, layout, me, notifications, oncall, services};
 
 /// Performs an action that has its own meaning on the current screen; `false`: it has none.
-pub(super) fn perform(model: &mut Model, action: Action, commands: &mut Vec<Command>) -> bool {
+pub(super) fn perform(model: &mut Model, action: Action) -> bool {
     if model.detail.is_some() {
         return false;
     }
@@ -21,7 +21,8 @@ pub(super) fn perform(model: &mut Model, action: Action, commands: &mut Vec<Comm
         (Screen::Oncall, Action::Open) => open_schedule(model),
         (Screen::Oncall, Action::Back) => return back(model),
         (Screen::Services, Action::Open) => incidents_of_service(model),
-        (Screen::Notifications, Action::Open) => incident_of_message(model, commands),
+        (Screen::Notifications, Action::Open) => incident_of_message(model),
+        (Screen::Me, Action::Open) => open_own_row(model),
         (Screen::Notifications, Action::Freeze) => freeze(model),
         _ => return false,
     }
@@ -30,7 +31,7 @@ pub(super) fn perform(model: &mut Model, action: Action, commands: &mut Vec<Comm
 
 fn zoom(model: &mut Model, by: isize) {
     model.oncall_data.zoom = model.oncall_data.zoom.step(by);
-    model.show_message(format!("{} on the screen", model.oncall_data.zoom.name()));
+    model.show_message(format!("showing {}", model.oncall_data.zoom.name()));
 }
 
 /// Closes the schedule, or else returns to the present.
@@ -54,7 +55,7 @@ fn open_schedule(model: &mut Model) {
             model.oncall_data.open = Some(id);
             model.oncall.at = 0;
         }
-        None => model.show_message("the row is not about a schedule"),
+        None => model.show_message("no schedule selected"),
     }
 }
 
@@ -70,17 +71,30 @@ fn incidents_of_service(model: &mut Model) {
 }
 
 /// Moves the cursor to the incident if the list contains it; otherwise shows its details.
-fn incident_of_message(model: &mut Model, commands: &mut Vec<Command>) {
+fn incident_of_message(model: &mut Model) {
     let at = model.notifications.at;
     let Some(number) = notifications::lines(model).get(at).and_then(|line| line.number) else { return };
     if !model.data.incidents.contains_key(&number) {
-        return model.show_error(format!("#{number} is not known here any more: `pd show {number}`"));
+        return model.show_error(format!("#{number} is no longer listed: run `pd show {number}`"));
     }
     keyboard::open_screen(model, Screen::Incidents);
     model.focus = Focus::List;
     match model.list.rows.iter().position(|it| *it == number) {
         Some(row) => model.list.move_to(row),
-        None => browse::show_details(model, number, commands),
+        None => browse::show_details(model, number),
+    }
+}
+
+fn open_own_row(model: &mut Model) {
+    match me::rows(model).into_iter().nth(model.me.at).and_then(|row| row.subject) {
+        Some(me::Subject::Incident(number)) => {
+            keyboard::open_screen(model, Screen::Incidents);
+            browse::show_details(model, number);
+        }
+        Some(me::Subject::CoverRequest(request)) if actions::may_act(model) => {
+            actions::confirm(model, Operation::AcceptCover(request), Vec::new(), None);
+        }
+        Some(me::Subject::CoverRequest(_)) | None => {}
     }
 }
 

@@ -7,7 +7,8 @@ use pd_client::stream::Change;
 use pd_wire::stream::Hello;
 
 use crate::model::data::{INCIDENTS_MAX, LOG_MAX, LogLine, MINUTES, OnCallEntry, RESOLVED_MAX, Service};
-use crate::model::{ConnectionState, Incident, Model, Status};
+use crate::model::{ConnectionState, Incident, Model, Screen, Status};
+use crate::text::count;
 
 pub(super) fn change(model: &mut Model, change: Change) {
     model.data.as_of = Some(model.now);
@@ -15,11 +16,12 @@ pub(super) fn change(model: &mut Model, change: Change) {
         Change::Hello(said) => hello(model, said),
         Change::Synced => synced(model),
         Change::Incident(sent) => {
-            if let Some(incident) = Incident::read(&sent) {
+            if let Some(incident) = Incident::read(&sent, model.data.me()) {
                 put(model, incident);
+                enforce_limits(model);
             }
         }
-        Change::IncidentGone(gone) => remove(model, gone.incident_number),
+        Change::IncidentGone(gone) => archived(model, gone.incident_number),
         Change::LogEntry(entry) => {
             if let Some(line) = LogLine::read(&entry) {
                 log(model, line);
@@ -28,6 +30,7 @@ pub(super) fn change(model: &mut Model, change: Change) {
         Change::Oncalls(oncalls) => {
             model.data.oncalls = OnCallEntry::read_all(&oncalls);
             model.oncall_data.mark_outdated();
+            model.overview.mark_outdated();
         }
         Change::Services(services) => model.data.services = Service::read_all(&services),
         Change::Status(status) => model.data.status = Some(*status),
@@ -57,12 +60,7 @@ fn hello(model: &mut Model, hello: Hello) {
     } else {
         model.timelines.clear();
     }
-    let before = model.data.me().map(str::to_owned);
     model.data.hello = Some(hello);
-    if before.as_deref() != model.data.me() {
-        // A filter may depend on the current user.
-        super::filter::rebuild(model);
-    }
 }
 
 fn synced(model: &mut Model) {
@@ -72,6 +70,7 @@ fn synced(model: &mut Model) {
         for number in gone {
             remove(model, number);
         }
+        model.data.wants_resolved = model.list.show_resolved;
     }
     if !model.data.synced {
         model.data.synced = true;
@@ -83,14 +82,51 @@ fn synced(model: &mut Model) {
 
 fn set_connected(model: &mut Model) {
     if matches!(model.connection, ConnectionState::Offline { .. }) {
-        model.show_message("connected again");
+        model.show_message("reconnected");
         model.actions.not_before = None;
     }
     model.connection = ConnectionState::Live;
 }
 
-fn put(model: &mut Model, incident: Incident) {
+/// Adds the incidents that were resolved before the stream began.
+pub(super) fn resolved_loaded(model: &mut Model, result: Result<Vec<Incident>, String>) {
+    let incidents = match result {
+        Ok(incidents) => incidents,
+        Err(reason) => return model.show_error(format!("cannot list resolved incidents: {reason}")),
+    };
+    for incident in incidents {
+        // What the stream has sent is at least as recent.
+        if !model.data.incidents.contains_key(&incident.number) {
+            put(model, incident);
+        }
+    }
+    let data = &mut model.data;
+    data.resolved
+        .make_contiguous()
+        .sort_by_key(|number| data.incidents.get(number).map(|known| known.changed_at));
+    enforce_limits(model);
+    let listed = match model.data.resolved.len() {
+        0 => return model.show_message("no resolved incidents"),
+        RESOLVED_MAX => format!("the last {RESOLVED_MAX} resolved incidents"),
+        number => count(number, "resolved incident"),
+    };
+    model.show_message(format!("loaded {listed}, listed after the open ones"));
+}
+
+/// A resolved incident stays listed when it is archived, because its postmortem is often written days later.
+fn archived(model: &mut Model, number: u64) {
+    if model.data.incidents.get(&number).is_none_or(|incident| incident.status.is_open()) {
+        remove(model, number);
+    }
+}
+
+fn put(model: &mut Model, mut incident: Incident) {
     let number = incident.number;
+    incident.is_handed_over = incident.status.is_open()
+        && model.overview.get().is_some_and(|overview| overview.handed_over.contains(&number));
+    if model.screen == Screen::Me {
+        model.overview.mark_outdated();
+    }
     if let Some(seen) = &mut model.data.seen_since_restart {
         seen.insert(number);
     }
@@ -106,9 +142,7 @@ fn put(model: &mut Model, incident: Incident) {
     } else if incident.status != Status::Resolved && was_resolved {
         data.resolved.retain(|it| *it != number);
     }
-    let me = data.me().map(str::to_owned);
-    model.list.update(&model.data.incidents, before.as_ref(), &incident, me.as_deref());
-    enforce_limits(model);
+    model.list.update(&model.data.incidents, before.as_ref(), &incident);
 }
 
 /// Enforces the limits: drops the oldest resolved incidents, then the oldest of all.
@@ -133,7 +167,7 @@ fn remove(model: &mut Model, number: u64) {
     }
     if model.detail.as_ref().is_some_and(|detail| detail.number == number) {
         model.detail = None;
-        model.show_message(format!("#{number} is in the archive now"));
+        model.show_message(format!("#{number} has been archived"));
     }
 }
 

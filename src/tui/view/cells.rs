@@ -2,13 +2,15 @@
 
 use std::num::NonZeroU16;
 
+use pd_base::triage::DEFAULT_PRIORITY;
 use ratatui::buffer::{Buffer, CellDiffOption, CellWidth as _};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use crate::model::{Model, Settings, Status};
-use crate::text::{cut, width, wrap};
+use crate::keys::Action;
+use crate::model::{Incident, Model, Settings, Status};
+use crate::text::{cut, fit, paragraphs, width, wrap};
 use crate::theme::Theme;
 
 /// Draws a line on a row of an area, cut to its width.
@@ -82,15 +84,53 @@ pub(super) fn status(settings: &Settings, status: Status) -> Span<'static> {
     Span::styled(text, status_style(&settings.theme, status))
 }
 
-/// `▲H`
-pub(super) fn urgency(settings: &Settings, high: bool) -> Span<'static> {
+/// `●T ▲ P1! `: the status, the urgency and the priority.
+pub(super) fn marks(settings: &Settings, incident: &Incident) -> Vec<Span<'static>> {
     let theme = &settings.theme;
-    match (high, settings.icons) {
-        (true, true) => Span::styled("▲H", theme.high),
-        (true, false) => Span::styled("^H", theme.high),
-        (false, true) => Span::styled("▽L", theme.low),
-        (false, false) => Span::styled("vL", theme.low),
+    let mut status = status(settings, incident.status);
+    // If every triggered incident were red, none would stand out.
+    let is_minor = incident.priority_level.map_or(!incident.high, |level| level >= DEFAULT_PRIORITY);
+    if is_minor && incident.status == Status::Triggered {
+        status.style = theme.plain;
     }
+    // No letter, because `H` is the status "held".
+    let urgency = match (incident.high, settings.icons) {
+        (true, true) => Span::styled("▲", theme.plain),
+        (true, false) => Span::styled("^", theme.plain),
+        (false, true) => Span::styled("▽", theme.low),
+        (false, false) => Span::styled("v", theme.low),
+    };
+    vec![status, Span::raw(" "), urgency, Span::raw(" "), priority(theme, incident), Span::raw(" ")]
+}
+
+/// Three columns wide. A P1 has its own mark, so that it also stands out without color.
+pub(super) fn priority(theme: &Theme, incident: &Incident) -> Span<'static> {
+    let Some(level) = incident.priority_level else {
+        return Span::styled(fit(incident.priority.as_deref().unwrap_or("-"), 3), theme.faint);
+    };
+    if !incident.status.is_open() {
+        return Span::styled(format!("P{level} "), theme.faint);
+    }
+    let style = theme.priorities[usize::from(level.clamp(1, 5)) - 1];
+    Span::styled(format!("P{level}{}", if incident.is_p1() { '!' } else { ' ' }), style)
+}
+
+/// `x to unfold`, or the palette command if the action has no key.
+pub(super) fn key_hint(settings: &Settings, action: Action, effect: &str) -> String {
+    let key = settings.keymap.first(action).unwrap_or_else(|| format!(":{}", action.name()));
+    format!("{key} {effect}")
+}
+
+/// `text` wrapped to at most `lines_max` lines; `…` marks a cut.
+pub(super) fn excerpt(text: &str, columns: usize, lines_max: usize) -> Vec<String> {
+    let mut lines = paragraphs(text, columns);
+    if lines.len() > lines_max {
+        lines.truncate(lines_max);
+        if let Some(last) = lines.last_mut() {
+            *last = cut(&format!("{last}…"), columns);
+        }
+    }
+    lines
 }
 
 /// Shows that something is in progress: turns every second.

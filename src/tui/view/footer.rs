@@ -2,18 +2,43 @@
 
 use ratatui::Frame;
 use ratatui::layout::Rect;
+use ratatui::style::Style;
 use ratatui::text::{Line, Span};
+use ratatui::widgets::{Clear, Widget as _};
 use tui_input::Input;
 
-use super::cells::{put, put_right};
+use super::cells::{excerpt, put, put_right};
 use super::layout::{Layout, SizeClass};
 use crate::keys::{Action, Group};
+use crate::model::form::ChoiceKind;
 use crate::model::{Model, Overlay, Screen};
 use crate::text::{count, cut, width};
 
+const MESSAGE_LINES_MAX: usize = 4;
+
+/// The keys shown below the details of an open incident, most useful first.
+const OPEN_DETAIL_KEYS: &[Action] = &[
+    Action::Acknowledge,
+    Action::Resolve,
+    Action::Update,
+    Action::RequestResponders,
+    Action::Note,
+    Action::Lead,
+    Action::Bridge,
+    Action::Priority,
+    Action::Unfold,
+    Action::Snooze,
+    Action::Help,
+    Action::Quit,
+];
+const RESOLVED_DETAIL_KEYS: &[Action] =
+    &[Action::Postmortem, Action::Note, Action::Update, Action::Unfold, Action::Help, Action::Quit];
+
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let small = layout.class == SizeClass::Small;
-    let speaks = model.notice.is_some() || model.overlay.is_some();
+    let uses_status_line =
+        matches!(model.overlay, Some(Overlay::Filter { .. } | Overlay::Palette(_) | Overlay::Confirm { .. }));
+    let speaks = model.notice.is_some() || uses_status_line;
     if !small || !speaks {
         let line = keys(model, usize::from(layout.footer.width));
         put(frame.buffer_mut(), layout.footer, 0, &line);
@@ -35,14 +60,14 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
             return;
         }
         Some(Overlay::Palette(picker)) => return prompt(model, frame, area, ":", &picker.input),
-        Some(Overlay::Confirm { deed, targets, again }) => {
+        Some(Overlay::Confirm { operation, targets, again }) => {
             let again = again.map(|key| format!("{key} or ")).unwrap_or_default();
-            let text = format!(" {}? {again}y: yes, n: no", deed.description(targets));
-            return put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(text, theme.banner)));
+            let text = format!("{} {again}y: yes, n: no", operation.question(targets));
+            return message(frame, area, &text, theme.banner);
         }
-        None
-        | Some(Overlay::Assign { .. } | Overlay::Snooze { .. } | Overlay::Copy(_) | Overlay::Help { .. }) => {
-        }
+        // The dialog covers the screen that the position and the status would describe.
+        Some(_) if model.notice.is_none() => return,
+        Some(_) | None => {}
     }
     let place = place(model);
     let columns = usize::from(area.width).saturating_sub(width(&place) + 1);
@@ -50,11 +75,28 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     if let Some(notice) = &model.notice {
         let style = if notice.is_error { theme.bad } else { theme.good };
         let mark = if notice.is_error { "! " } else { "" };
-        let text = cut(&format!(" {mark}{}", notice.text), columns);
-        return put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(text, style)));
+        let text = format!("{mark}{}", notice.text);
+        if width(&text) >= columns {
+            Clear.render(area, frame.buffer_mut());
+        }
+        return message(frame, area, &text, style);
     }
     let text = cut(&format!(" {}", status_text(model)), columns);
     put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(text, theme.faint)));
+}
+
+/// A long message grows upward, so that the recipients or a warning at its end are not cut off.
+fn message(frame: &mut Frame<'_>, status: Rect, text: &str, style: Style) {
+    let lines_max = MESSAGE_LINES_MAX.min(usize::from(status.y).max(1));
+    let lines = excerpt(text, usize::from(status.width).saturating_sub(1), lines_max);
+    let extra = u16::try_from(lines.len().saturating_sub(1)).unwrap_or(0);
+    let area = Rect { y: status.y - extra, height: status.height + extra, ..status };
+    if extra > 0 {
+        Clear.render(area, frame.buffer_mut());
+    }
+    for (row, line) in (0..).zip(lines) {
+        put(frame.buffer_mut(), area, row, &Line::from(Span::styled(format!(" {line}"), style)));
+    }
 }
 
 /// Filter, selection and sort order, shown while there is no message.
@@ -78,6 +120,9 @@ fn status_text(model: &Model) -> String {
             parts.push(format!("frozen: {} new, {} changed", held.added.len(), held.changed.len()));
         }
         parts.push(format!("sorted by {}", model.list.sort.as_str()));
+        if model.list.only_mine {
+            parts.push("only mine".to_owned());
+        }
         if model.list.show_resolved {
             parts.push("including resolved".to_owned());
         }
@@ -119,9 +164,7 @@ fn prompt(model: &Model, frame: &mut Frame<'_>, area: Rect, sign: &str, input: &
 fn keys(model: &Model, columns: usize) -> Line<'static> {
     let pairs = match &model.overlay {
         None => actions(model),
-        Some(overlay) => {
-            asked(overlay).iter().map(|(key, word)| ((*key).to_owned(), (*word).to_owned())).collect()
-        }
+        Some(overlay) => overlay_keys(model, overlay),
     };
     let theme = &model.settings.theme;
     let always: usize = if model.overlay.is_some() { 0 } else { 2 };
@@ -147,7 +190,9 @@ fn actions(model: &Model) -> Vec<(String, String)> {
     let (on_incidents, on_list) = (model.screen == Screen::Incidents, model.detail.is_none());
     let acts = on_incidents && model.read_only().is_none();
     let here = |action: Action| match action.binding().group {
-        Group::Act => acts,
+        Group::Act | Group::Coordinate => acts,
+        Group::OnCall => model.read_only().is_none() && matches!(model.screen, Screen::Oncall | Screen::Me),
+        Group::View if action == Action::Unfold => !on_list,
         Group::Select => acts && on_list,
         Group::View if action == Action::Filter => on_list,
         // The details have no rows to open, sort or freeze.
@@ -161,7 +206,12 @@ fn actions(model: &Model) -> Vec<(String, String)> {
         let short = Some(action.binding().short).filter(|short| !short.is_empty() && here(*action))?;
         Some((model.settings.keymap.first(*action)?, short.to_owned()))
     };
-    let mut pairs: Vec<_> = Action::ALL.iter().filter_map(pair).collect();
+    let offered = match model.current() {
+        Some(incident) if !on_list && incident.status.is_open() => OPEN_DETAIL_KEYS,
+        Some(_) if !on_list => RESOLVED_DETAIL_KEYS,
+        Some(_) | None => Action::ALL,
+    };
+    let mut pairs: Vec<_> = offered.iter().filter_map(pair).collect();
     if model.detail.is_none() {
         pairs.splice(0..0, crate::screen_keys::footer(model.screen, &model.settings.keymap));
     }
@@ -171,17 +221,36 @@ fn actions(model: &Model) -> Vec<(String, String)> {
     pairs
 }
 
-/// The keys of a dialogue.
+fn overlay_keys(model: &Model, overlay: &Overlay) -> Vec<(String, String)> {
+    let remappable: &[(Action, &str)] = match overlay {
+        Overlay::Postmortem { .. } => &[(Action::Postmortem, "save to a file"), (Action::Copy, "copy")],
+        Overlay::Help { is_complete: false, .. } => &[(Action::Help, "all keys and filters")],
+        _ => &[],
+    };
+    let remappable = remappable
+        .iter()
+        .filter_map(|(action, label)| Some((model.settings.keymap.first(*action)?, (*label).to_owned())));
+    remappable
+        .chain(asked(overlay).iter().map(|(key, label)| ((*key).to_owned(), (*label).to_owned())))
+        .collect()
+}
+
+/// The fixed keys of a dialogue.
 fn asked(overlay: &Overlay) -> &'static [(&'static str, &'static str)] {
     match overlay {
         Overlay::Filter { .. } => {
-            &[("enter", "keep"), ("esc", "as before"), ("!", "not"), ("-f", "fuzzy"), ("-l", "key=value")]
+            &[("enter", "apply"), ("esc", "cancel"), ("!", "not"), ("-f", "fuzzy"), ("-l", "key=value")]
         }
-        Overlay::Palette(_) => &[("enter", "do it"), ("tab", "complete"), ("esc", "back")],
-        Overlay::Assign { .. } => &[("enter", "assign"), ("tab", "several"), ("esc", "back")],
+        Overlay::Palette(_) => &[("enter", "run"), ("tab", "complete"), ("esc", "back")],
+        Overlay::Choose(chooser) if chooser.purpose.allows_several(ChoiceKind::User) => {
+            &[("enter", "choose"), ("tab", "mark several"), ("esc", "cancel")]
+        }
+        Overlay::Choose(_) => &[("enter", "choose"), ("esc", "cancel")],
+        Overlay::Prompt(_) => &[("enter", "submit"), ("ctrl-u", "clear"), ("esc", "cancel")],
+        Overlay::Override { .. } => &[("enter", "take over"), ("esc", "cancel")],
         Overlay::Snooze { .. } => &[("enter", "snooze"), ("esc", "back")],
-        Overlay::Copy(_) => &[("enter", "copy"), ("a first letter", "at once"), ("esc", "back")],
+        Overlay::Copy(_) => &[("enter", "copy"), ("first letter", "shortcut"), ("esc", "back")],
         Overlay::Confirm { .. } => &[("y", "yes"), ("n", "no")],
-        Overlay::Help { .. } => &[("j k", "scroll"), ("esc", "back")],
+        Overlay::Help { .. } | Overlay::Postmortem { .. } => &[("j k", "scroll"), ("esc", "back")],
     }
 }

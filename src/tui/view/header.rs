@@ -1,5 +1,7 @@
 //! The first lines: the server, the number of incidents, the connection, and banners for important conditions.
 
+use std::ops::RangeInclusive;
+
 use ratatui::Frame;
 use ratatui::layout::Rect;
 use ratatui::text::{Line, Span};
@@ -12,6 +14,7 @@ use crate::text::{clean, count, cut, stopwatch};
 
 /// Minimum width for showing the names of the screens.
 const TABS: u16 = 120;
+const SPARK_COLUMNS: RangeInclusive<usize> = 8..=20;
 /// A connection attempt is shown after this many seconds.
 const SOON: u64 = 2;
 
@@ -25,11 +28,11 @@ pub(super) fn banners(model: &Model) -> Vec<String> {
             Some(offline(model, *since, *retry_at, reason))
         }
         ConnectionState::TokenRejected { reason } => Some(format!(
-            "the token is not accepted ({}): set another in PD_TOKEN or with `pd context add`, and restart",
+            "token rejected ({}): set a new one in PD_TOKEN or with `pd context add`, then restart",
             clean(reason)
         )),
     };
-    let read_only = model.read_only().map(|why| format!("{why}: nothing can be changed from here"));
+    let read_only = model.read_only().map(|why| format!("{why}: actions are disabled"));
     link.into_iter().chain(read_only).collect()
 }
 
@@ -53,18 +56,32 @@ fn offline(
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let buffer = frame.buffer_mut();
+    let mut left = Line::from(vec![badge(model, layout), Span::raw(" ")]);
+    left.spans.extend(counts(model));
+    let columns = usize::from(layout.area.width);
+    let tabs = Line::from(tabs(model));
+    let has_tabs = layout.area.width >= TABS
+        && left.width() + tabs.width() + connection(model, layout.class).width() < columns;
     let mut right = connection(model, layout.class);
+    if has_tabs {
+        left.spans.extend(tabs.spans);
+    } else if model.screen != Screen::Incidents {
+        right.spans.insert(0, Span::styled(format!("{}  ", model.screen.name()), model.settings.theme.title));
+    }
+    // The "me" screen has the same in full.
+    if layout.oncall.is_none() && model.screen != Screen::Me {
+        let room = columns.saturating_sub(left.width() + right.width() + 2);
+        right.spans.splice(0..0, own_duty(model, room).spans);
+    }
+    // The sparkline gets only the room that is left, with two spaces on each side.
+    let room = columns.saturating_sub(left.width() + right.width() + 4).min(*SPARK_COLUMNS.end());
     if layout.area.width >= 100
-        && let Some(spark) = super::rate::spark(model, 20)
+        && SPARK_COLUMNS.contains(&room)
+        && let Some(spark) = super::rate::spark(model, room)
     {
         right.spans.splice(0..0, spark.spans.into_iter().chain([Span::raw("  ")]));
     }
-    let mut left = vec![badge(model, layout), Span::raw(" ")];
-    left.extend(counts(model));
-    if layout.area.width >= TABS {
-        left.extend(tabs(model));
-    }
-    put(buffer, layout.header, 0, &Line::from(left));
+    put(buffer, layout.header, 0, &left);
     if layout.area.width >= 40 {
         put_right(buffer, layout.header, 0, &right);
     }
@@ -79,8 +96,37 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
         }
     }
     if let Some(area) = layout.oncall {
-        put(buffer, area, 0, &super::oncall::line(model, usize::from(area.width)));
+        let width = usize::from(area.width);
+        let everyone = super::oncall::line(model, width);
+        let duty = own_duty(model, width.saturating_sub(everyone.width()).max(width / 2));
+        put(buffer, area, 0, &super::oncall::line(model, width - duty.width()));
+        put_right(buffer, area, 0, &duty);
     }
+}
+
+/// `Off call; next Mon 09:00 (backup)`, or as much of it as fits into `room`.
+fn own_duty(model: &Model, room: usize) -> Line<'static> {
+    let Some(overview) = model.overview.get() else { return Line::default() };
+    let theme = &model.settings.theme;
+    let mut spans = Vec::new();
+    if overview.is_on_call() {
+        // Of several shifts, the last end counts, and none if one of them never ends.
+        let ends: Option<Vec<_>> = overview.current_shifts.iter().map(|shift| shift.end).collect();
+        let end =
+            ends.and_then(|ends| ends.into_iter().max()).filter(|_| overview.first_level_policies.is_empty());
+        let until =
+            end.map(|end| format!(" until {}", model.settings.formatter().format_upcoming(end, model.now)));
+        spans.push(Span::styled(format!("On call{} ", until.unwrap_or_default()), theme.good));
+    } else {
+        spans.push(Span::styled(super::me::off_call(model, overview) + " ", theme.plain));
+        if !overview.backup_levels.is_empty() {
+            spans.push(Span::styled("(backup) ", theme.faint));
+        }
+    }
+    while spans.iter().map(Span::width).sum::<usize>() > room {
+        spans.pop();
+    }
+    Line::from(spans)
 }
 
 /// `1 incidents  2 oncall  …`, with the current screen highlighted.
@@ -119,6 +165,10 @@ fn counts(model: &Model) -> Vec<Span<'static>> {
             spans.push(Span::styled(text, style));
         }
     }
+    if counts.p1 > 0 {
+        spans.push(Span::styled("P1!", settings.theme.priorities[0]));
+        spans.push(Span::raw(format!(" {}  ", counts.p1)));
+    }
     let new = if model.screen == Screen::Notifications {
         model.notifications.frozen.as_ref().map(|frozen| frozen.new)
     } else {
@@ -132,23 +182,17 @@ fn counts(model: &Model) -> Vec<Span<'static>> {
 
 fn connection(model: &Model, class: SizeClass) -> Line<'static> {
     let theme = &model.settings.theme;
-    let is_named = model.width < TABS && model.screen != Screen::Incidents;
-    let screen = if is_named { format!("{}  ", model.screen.name()) } else { String::new() };
     let (word, style) = match &model.connection {
         ConnectionState::Live => ("live", theme.good),
         ConnectionState::Connecting { .. } => ("connecting", theme.faint),
         ConnectionState::Offline { .. } => ("offline", theme.bad),
-        ConnectionState::TokenRejected { .. } => ("refused", theme.bad),
+        ConnectionState::TokenRejected { .. } => ("denied", theme.bad),
     };
     let clock = match class {
         SizeClass::Full => format!(" {} ", model.settings.seconds(model.now)),
         SizeClass::Small | SizeClass::Line => " ".to_owned(),
     };
-    Line::from(vec![
-        Span::styled(screen, theme.title),
-        Span::styled(word, style),
-        Span::styled(clock, theme.faint),
-    ])
+    Line::from(vec![Span::styled(word, style), Span::styled(clock, theme.faint)])
 }
 
 /// The counts, for a very small screen.

@@ -3,12 +3,14 @@
 use ratatui::Frame;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
+use ratatui::style::{Modifier, Style};
 use ratatui::text::{Line, Span};
 
-use super::cells::{link, put, spinner, status, urgency};
+use super::cells::{key_hint, link, marks, priority, put, spinner};
 use super::layout::Layout;
+use crate::keys::Action;
 use crate::model::{ConnectionState, Focus, Incident, Model};
-use crate::text::{age, fit, fit_right, width as text_width};
+use crate::text::{age, cut, fit, fit_right, width as text_width};
 
 /// Widths of the columns; those of width 0 are left out.
 struct Columns {
@@ -17,11 +19,12 @@ struct Columns {
     service: usize,
     age: usize,
     assignee: usize,
-    alerts: usize,
 }
 
 /// Cursor, selection, status and urgency, with the spaces after them.
-const MARKS: usize = 3 + 3 + 3;
+const BEFORE_PRIORITY: u16 = 3 + 3 + 2;
+/// The same with the priority.
+const MARKS: usize = BEFORE_PRIORITY as usize + 4;
 
 /// Number of rows that determine the widths. Not only the visible ones, or the widths would change while scrolling.
 const MEASURED: usize = 500;
@@ -39,7 +42,8 @@ impl Longest {
         let mut longest = Self::default();
         let rows = model.list.rows.iter().take(MEASURED);
         for incident in rows.filter_map(|number| model.data.incidents.get(number)) {
-            longest.title = longest.title.max(text_width(&incident.title));
+            longest.title =
+                longest.title.max(text_width(&incident.title) + text_width(&remarks(model, incident)));
             longest.service = longest.service.max(text_width(&incident.service.name));
             longest.assignee = longest.assignee.max(text_width(&assigned(incident)));
         }
@@ -53,20 +57,15 @@ impl Columns {
         let largest = model.data.incidents.keys().next_back().copied().unwrap_or(0);
         let number = largest.to_string().len() + 1;
         let longest = Longest::of(model);
-        let alerts = match width {
-            0..72 => 0,
-            72..90 => 3,
-            _ => 4,
-        };
         // An empty column needs no room, and others at least that of their heading.
         let wanted = |longest: usize, heading: &str, from: usize| {
             if longest == 0 || width < from { 0 } else { longest.max(heading.len()) }
         };
         let most = (wanted(longest.service, SERVICE, 56), wanted(longest.assignee, ASSIGNED, 72));
         let age = 4;
-        let others = [number, age, alerts, most.0, most.1];
+        let others = [number, age, most.0, most.1];
         let gaps = others.iter().filter(|it| **it > 0).count();
-        let room = width.saturating_sub(MARKS + number + age + alerts + gaps);
+        let room = width.saturating_sub(MARKS + number + age + gaps);
         let (mut service, mut assignee) =
             (most.0.min((room / 4).max(SERVICE.len())), most.1.min((room / 6).max(ASSIGNED.len())));
         let mut left = room.saturating_sub(service + assignee + longest.title);
@@ -76,10 +75,11 @@ impl Columns {
             left -= more;
         }
         let title = room.saturating_sub(service + assignee);
-        Self { number, title, service, age, assignee, alerts }
+        Self { number, title, service, age, assignee }
     }
 }
 
+const TITLE_MIN: usize = 14;
 const SERVICE: &str = "SERVICE";
 const ASSIGNED: &str = "ASSIGNED";
 
@@ -89,6 +89,29 @@ fn assigned(incident: &Incident) -> String {
         (true, true) => "nobody".to_owned(),
         _ => incident.assigned(),
     }
+}
+
+/// What follows the title: ` (40 alerts, until 14:30)`. Empty if there is nothing to add.
+fn remarks(model: &Model, incident: &Incident) -> String {
+    let mut remarks = Vec::new();
+    if let Some(until) = incident.snoozed_until {
+        remarks.push(format!("until {}", model.settings.clock(until, model.now)));
+    }
+    if incident.alerts > 1 {
+        remarks.push(format!("{} alerts", incident.alerts));
+    }
+    if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) }
+}
+
+/// The title is shortened before its remarks, which are left out only if too little of it would remain.
+pub(super) fn title(model: &Model, incident: &Incident, columns: usize, style: Style) -> [Span<'static>; 2] {
+    let mut remarks = remarks(model, incident);
+    if text_width(&remarks) + text_width(&incident.title).min(TITLE_MIN) > columns {
+        remarks.clear();
+    }
+    let title = cut(&incident.title, columns - text_width(&remarks));
+    let rest = fit(&remarks, columns - text_width(&title));
+    [Span::styled(title, style), Span::styled(rest + " ", model.settings.theme.faint)]
 }
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
@@ -112,7 +135,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 }
 
 fn headings(model: &Model, columns: &Columns) -> Line<'static> {
-    let mut text = format!("   {:<3}{:<3}", "S", "U");
+    let mut text = "   S  U PRI ".to_owned();
     let mut add = |title: &str, width: usize, right: bool| {
         if width > 0 {
             text.push_str(&if right { fit_right(title, width) } else { fit(title, width) });
@@ -124,7 +147,6 @@ fn headings(model: &Model, columns: &Columns) -> Line<'static> {
     add(SERVICE, columns.service, false);
     add("AGE", columns.age, true);
     add(ASSIGNED, columns.assignee, false);
-    add(if columns.alerts > 3 { "ALRT" } else { "ALR" }, columns.alerts, true);
     Line::from(Span::styled(text, model.settings.theme.title))
 }
 
@@ -133,10 +155,14 @@ fn empty(model: &Model, buffer: &mut Buffer, area: Rect) {
     let (text, style) = match (&model.connection, model.list.filter.is_empty()) {
         (ConnectionState::Connecting { .. }, _) => ("connecting ...".to_owned(), theme.faint),
         (_, false) if !model.data.incidents.is_empty() => (
-            format!("no incident matches the filter `{}`; esc clears it", model.list.filter.text()),
+            format!("no incident matches the filter `{}`; esc to clear", model.list.filter.text()),
             theme.faint,
         ),
-        (ConnectionState::Live, _) => ("nothing is open: all is well".to_owned(), theme.good),
+        (ConnectionState::Live, _) if model.list.only_mine => {
+            let hint = key_hint(&model.settings, Action::Mine, "to show all");
+            (format!("none of the open incidents are yours; {hint}"), theme.faint)
+        }
+        (ConnectionState::Live, _) => ("no open incidents".to_owned(), theme.good),
         (ConnectionState::Offline { .. } | ConnectionState::TokenRejected { .. }, _) => {
             ("no data yet".to_owned(), theme.faint)
         }
@@ -158,7 +184,7 @@ fn draw_row(
     let selected = model.list.selected.contains(&number);
     let line = match model.data.incidents.get(&number) {
         Some(incident) => cells(model, incident, under_cursor, selected, columns),
-        None => Line::from(Span::styled(format!("   #{number} is in the archive"), theme.faint)),
+        None => Line::from(Span::styled(format!("   #{number} has been archived"), theme.faint)),
     };
     let place = Rect { y: area.y + row, height: 1, ..area };
     put(buffer, area, row, &line);
@@ -174,6 +200,11 @@ fn draw_row(
         let style =
             if model.focus == Focus::List && model.has_focus { theme.cursor } else { theme.cursor_elsewhere };
         buffer.set_style(place, style);
+    }
+    // The background of a P1 must survive the cursor's and the selection's.
+    if let Some(incident) = model.data.incidents.get(&number) {
+        let cell = Rect { x: place.x + BEFORE_PRIORITY, width: 3, ..place };
+        buffer.set_style(cell.intersection(place), priority(theme, incident).style);
     }
 }
 
@@ -196,25 +227,30 @@ fn cells(
         Span::styled(mark, theme.key),
         Span::styled(chosen, theme.key),
         under_way(model, incident.number),
-        status(settings, incident.status),
-        Span::raw(" "),
-        urgency(settings, incident.high),
-        Span::raw(" "),
     ];
-    let mut add = |text: String, width: usize, right: bool, style| {
-        if width > 0 {
-            let text = if right { fit_right(&text, width) } else { fit(&text, width) };
-            spans.push(Span::styled(text + " ", style));
-        }
+    spans.extend(marks(settings, incident));
+    spans.push(Span::styled(fit(&format!("#{}", incident.number), columns.number) + " ", theme.faint));
+    let is_major = incident.is_p1() && incident.status.is_open();
+    spans.extend(title(
+        model,
+        incident,
+        columns.title,
+        if is_major { body.add_modifier(Modifier::BOLD) } else { body },
+    ));
+    if columns.service > 0 {
+        spans.push(Span::styled(fit(&incident.service.name, columns.service) + " ", body));
+    }
+    spans.push(Span::styled(fit_right(&age(model.now, incident.created_at), columns.age) + " ", body));
+    let style = if !incident.status.is_open() {
+        body
+    } else if incident.assignees.is_empty() {
+        theme.bad
+    } else if incident.is_mine() {
+        theme.key
+    } else {
+        body
     };
-    add(format!("#{}", incident.number), columns.number, false, theme.faint);
-    add(incident.title.clone(), columns.title, false, body);
-    add(incident.service.name.clone(), columns.service, false, body);
-    add(age(model.now, incident.created_at), columns.age, true, body);
-    let assigned = assigned(incident);
-    let style = if assigned == "nobody" { theme.bad } else { body };
-    add(assigned, columns.assignee, false, style);
-    add(incident.alerts.to_string(), columns.alerts, true, theme.faint);
+    spans.push(Span::styled(fit(&assigned(incident), columns.assignee), style));
     Line::from(spans)
 }
 

@@ -22,6 +22,8 @@ pub(crate) struct Layout {
     pub header: Rect,
     /// One line each: offline, read-only, token rejected.
     pub banner: Rect,
+    /// One line each: a database outage and its alerts, a responder request, a handoff, a cover request.
+    pub attention: Rect,
     /// Who is on call, as a line.
     pub oncall: Option<Rect>,
     pub body: Rect,
@@ -63,6 +65,8 @@ pub(crate) fn of(model: &Model) -> Layout {
     let wide = area.width >= WIDE;
     let whole = model.detail.is_some() || model.screen != Screen::Incidents;
     let oncall = (class == SizeClass::Full && !wide && !whole).then(|| top(1));
+    let announced = u16::try_from(super::attention::lines(model).len()).unwrap_or(0);
+    let attention = top(if class == SizeClass::Full { announced } else { announced.min(area.height / 10) });
     let below = if class == SizeClass::Full { 2 } else { 1 };
     let body = Rect { height: rest.height.saturating_sub(below), ..rest };
     let line = |up: u16| Rect { y: area.height.saturating_sub(up), height: 1.min(area.height), ..area };
@@ -75,6 +79,7 @@ pub(crate) fn of(model: &Model) -> Layout {
         area,
         header,
         banner,
+        attention,
         oncall,
         body,
         list,

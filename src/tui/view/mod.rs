@@ -1,22 +1,27 @@
 //! Draws the model. Only what is visible is drawn.
 
+mod attention;
 mod cells;
 pub(crate) mod detail;
+pub(crate) mod document;
 mod footer;
 mod header;
 pub(crate) mod help;
 mod incidents;
 pub(crate) mod layout;
+pub(crate) mod me;
 mod nodes;
 pub(crate) mod notifications;
 pub(crate) mod oncall;
 mod overlay;
+mod prompt;
 mod rate;
 mod rows;
 #[cfg(test)]
 mod screens_tests;
 pub(crate) mod services;
 mod story;
+mod summary;
 pub(crate) mod timeline;
 
 use ratatui::Frame;
@@ -36,12 +41,13 @@ pub fn view(model: &Model, frame: &mut Frame<'_>) {
         return header::one_line(model, frame, layout.area);
     }
     header::draw(model, frame, &layout);
+    attention::draw(model, frame, layout.attention);
     body(model, frame, &layout);
     if model.is_stale() {
         frame.buffer_mut().set_style(layout.body, model.settings.theme.stale);
     }
-    footer::draw(model, frame, &layout);
     overlay::draw(model, frame, &layout);
+    footer::draw(model, frame, &layout);
 }
 
 fn body(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
@@ -66,6 +72,7 @@ fn body(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
         Screen::Notifications => notifications::draw(model, frame, layout),
         Screen::Rate => rate::draw(model, frame, layout),
         Screen::Nodes => nodes::draw(model, frame, layout),
+        Screen::Me => me::draw(model, frame, layout),
     }
 }
 
@@ -82,6 +89,7 @@ pub fn ids(model: &Model) -> Vec<String> {
         Screen::Services => services::sorted(model).into_iter().map(|it| it.id.clone()).collect(),
         Screen::Notifications => notifications::lines(model).into_iter().map(|it| it.id.clone()).collect(),
         Screen::Nodes => nodes::ids(model),
+        Screen::Me => me::rows(model).into_iter().map(|row| row.id).collect(),
     }
 }
 
@@ -91,6 +99,6 @@ fn status_text(model: &Model) -> Option<String> {
         Screen::Oncall => Some(oncall::status_text(model)),
         Screen::Services => services::status_text(model),
         Screen::Notifications => notifications::status_text(model),
-        Screen::Incidents | Screen::Rate | Screen::Nodes => None,
+        Screen::Incidents | Screen::Rate | Screen::Nodes | Screen::Me => None,
     }
 }

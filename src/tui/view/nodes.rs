@@ -30,7 +30,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
         rows::headings(frame, layout, &line);
     }
     let all = all(model);
-    let empty = "not known yet: the server reports its status every few seconds while it is connected";
+    let empty = "no data yet: the server reports its status every few seconds while connected";
     rows::draw(model, frame, layout, all.len(), empty, |buffer, area, index| {
         if let Some(row) = all.get(index) {
             buffer.set_line(area.x, area.y, &Line::from(row.spans.clone()), area.width);
@@ -41,7 +41,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
 /// `2 processes, 1 problem, as of 03:12:44`
 fn summary(model: &Model, status: &Status) -> String {
     let wrong = problems::of(status).len();
-    let wrong = if wrong == 0 { "all well".to_owned() } else { count(wrong, "problem") };
+    let wrong = if wrong == 0 { "healthy".to_owned() } else { count(wrong, "problem") };
     let at = Timestamp::parse(&status.now).map(|at| model.settings.seconds(at)).unwrap_or_default();
     let processes = status.processes.len().max(1);
     let all = if processes == 1 { "1 process".to_owned() } else { format!("{processes} processes") };
@@ -132,7 +132,7 @@ impl RowBuilder<'_> {
             status.processes.iter().any(|peer| peer.process.process == it.process && is_silent(peer, status));
         let (state, good) = match (silent, it.health.ready) {
             _ if it.has_exited => ("stopped", false),
-            (true, _) => ("silent", false),
+            (true, _) => ("unresponsive", false),
             (_, true) => ("ready", true),
             (_, false) => ("not ready", false),
         };
@@ -144,7 +144,7 @@ impl RowBuilder<'_> {
             more = format!("seen {} ago, {more}", since(at));
         }
         if status.processes.len() > 1 && it.process == status.process.process {
-            more += ", the one asked";
+            more += ", this server";
         }
         let name = cut(&clean(&it.node), self.wide / 3);
         let style = if good { theme.good } else { theme.bad };
@@ -160,7 +160,7 @@ impl RowBuilder<'_> {
         }
     }
 
-    /// `incidents at 1234  consuming, timers  oldest work 1.2s, as of 0.3s ago`
+    /// `incidents at 1234  consuming, timers  lag 1.2s, as of 0.3s ago`
     fn stage(&mut self, process: &str, it: &Stage) {
         let theme = self.model.settings.theme;
         let position = it.position.to_string();
@@ -172,11 +172,8 @@ impl RowBuilder<'_> {
             said.push((format!("STOPPED: {}", clean(reason)), theme.bad));
         } else {
             let undone = it.oldest_undone_seconds;
-            let done = if undone > 0.0 {
-                format!("oldest work {}", fine_span(undone))
-            } else {
-                "all done".to_owned()
-            };
+            let done =
+                if undone > 0.0 { format!("lag {}", fine_span(undone)) } else { "caught up".to_owned() };
             let style = if undone >= OVERDUE_SECONDS { theme.bad } else { theme.plain };
             said.push((done, style));
             if it.backlog > 0 {
@@ -231,11 +228,7 @@ impl RowBuilder<'_> {
                 more += &format!(", {}", clean(version));
             }
             if let Some(ahead) = node.ahead_ms.filter(|ahead| *ahead != 0) {
-                more += &format!(
-                    ", its clock is {} ms {}",
-                    ahead.abs(),
-                    if ahead > 0 { "ahead" } else { "behind" }
-                );
+                more += &format!(", clock {} ms {}", ahead.abs(), if ahead > 0 { "ahead" } else { "behind" });
             }
             let spans = vec![
                 Span::raw("    "),
@@ -251,14 +244,14 @@ impl RowBuilder<'_> {
         let theme = self.model.settings.theme;
         let next = match it.next_round_at.as_deref().and_then(Timestamp::parse) {
             Some(at) => format!("next at {}", self.model.settings.clock(at, self.model.now)),
-            None => format!("at work, {} done", count(usize::try_from(it.round_steps).unwrap_or(0), "step")),
+            None => format!("running, {} done", count(usize::try_from(it.round_steps).unwrap_or(0), "step")),
         };
         let (state, style) = match (&it.failure, &it.waits_for) {
             (Some(failure), _) => (format!("FAILED: {}", clean(failure)), theme.bad),
-            (None, Some(what)) => (format!("waits for {}", clean(what)), theme.acknowledged),
+            (None, Some(what)) => (format!("waiting for {}", clean(what)), theme.acknowledged),
             (None, None) => (String::new(), theme.plain),
         };
-        let rounds = count(usize::try_from(it.rounds).unwrap_or(0), "round");
+        let rounds = count(usize::try_from(it.rounds).unwrap_or(0), "run");
         let spans = vec![
             self.sign(it.failure.is_none()),
             Span::styled(format!("job {}  ", clean(&it.name)), theme.title),
@@ -287,9 +280,9 @@ impl RowBuilder<'_> {
 
 fn works_on(it: &Stage) -> String {
     match &it.works_on {
-        Some(works) if works.is_empty() => "follows".to_owned(),
+        Some(works) if works.is_empty() => "standby".to_owned(),
         Some(works) => clean(&works.join(", ")),
-        None if it.working => "works".to_owned(),
-        None => "follows".to_owned(),
+        None if it.working => "active".to_owned(),
+        None => "standby".to_owned(),
     }
 }

@@ -30,7 +30,7 @@ pub(crate) fn is_about(line: &LogLine) -> bool {
 
 fn reached_nobody(line: &LogLine) -> bool {
     matches!(line.kind.as_str(), "exhaust_escalation_path" | "nobody_reached")
-        // From a server of an earlier release.
+        // Servers of earlier releases send this as a note, with no field that identifies it.
         || line.kind == "annotate" && line.note.is_none() && line.summary.contains("reached nobody")
 }
 
@@ -54,7 +54,7 @@ impl Outcome {
             Self::Failed => ("✗", "!", "FAILED", theme.bad),
             Self::Unknown => ("?", "?", "unknown", theme.bad),
             Self::Cancelled => ("–", "-", "not sent", theme.faint),
-            Self::Nobody => ("✗", "!", "NOBODY", theme.bad),
+            Self::Nobody => ("✗", "!", "MISSED", theme.bad),
             Self::Reminded => ("↻", "r", "reminded", theme.plain),
         };
         (if icons { sign } else { letter }, word, style)
@@ -85,24 +85,25 @@ pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
 
 /// Whether the screen is frozen, and how many messages failed.
 pub(super) fn status_text(model: &Model) -> Option<String> {
-    let bad = model.data.log.iter().filter(|line| is_about(line) && Outcome::of(line).is_bad()).count();
+    let outcomes = || model.data.log.iter().filter(|line| is_about(line)).map(Outcome::of);
+    let bad = outcomes().filter(|outcome| matches!(outcome, Outcome::Failed | Outcome::Unknown)).count();
+    // These rows sum up a page, and are not messages.
+    let missed = outcomes().filter(|outcome| matches!(outcome, Outcome::Nobody)).count();
     let mut parts = Vec::new();
     if let Some(frozen) = &model.notifications.frozen {
         parts.push(format!("frozen: {} new", frozen.new));
     }
     if bad > 0 {
-        parts.push(format!("{} failed, unknown or unreached", count(bad, "message")));
+        parts.push(format!("{} failed or unconfirmed", count(bad, "message")));
+    } else if missed > 0 {
+        parts.push(count(missed, "missed page"));
     }
     (!parts.is_empty()).then(|| parts.join("  ·  "))
 }
 
 /// The notified user.
 fn who(line: &LogLine) -> String {
-    match &line.notification {
-        Some(sent) => sent.user.name.clone(),
-        None if reached_nobody(line) => "nobody".to_owned(),
-        None => String::new(),
-    }
+    line.notification.as_ref().map(|sent| sent.user.name.clone()).unwrap_or_default()
 }
 
 /// `#12 disk full`
@@ -122,15 +123,12 @@ fn why(line: &LogLine) -> String {
     let detail = || line.notification.as_ref().and_then(|sent| sent.detail.clone());
     match Outcome::of(line) {
         Outcome::Sent => String::new(),
-        Outcome::Failed => detail().unwrap_or_else(|| "no reason was said".to_owned()),
+        Outcome::Failed => detail().unwrap_or_else(|| "no reason given".to_owned()),
         Outcome::Unknown => {
             let why = detail().map(|detail| format!(": {detail}")).unwrap_or_default();
-            format!("whether it arrived is unknown{why}")
+            format!("delivery unconfirmed{why}")
         }
-        Outcome::Cancelled => match line.summary.split_once(" not sent: ") {
-            Some((_, why)) => why.to_owned(),
-            None => line.text(),
-        },
+        Outcome::Cancelled => detail().unwrap_or_else(|| line.text()),
         Outcome::Nobody | Outcome::Reminded => line.text(),
     }
 }
@@ -179,7 +177,7 @@ impl Columns {
         };
         let (time, outcome) = (8, 10);
         let who = longest(&who, "WHO", 20);
-        let by = longest(&|line: &LogLine| by(line).to_owned(), "BY", 17);
+        let by = longest(&|line: &LogLine| by(line).to_owned(), "VIA", 17);
         let rest = Cells::rest(width, &[time, outcome, who, by]).saturating_sub(1);
         let why = longest(&why, "WHY", rest);
         let about = longest(&|line: &LogLine| about(model, line), "INCIDENT", rest);
@@ -196,11 +194,11 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     heading.left("WHEN", columns.time, title);
     heading.left("OUTCOME", columns.outcome, title);
     heading.left("WHO", columns.who, title);
-    heading.left("BY", columns.by, title);
+    heading.left("VIA", columns.by, title);
     heading.left("INCIDENT", columns.about, title);
-    heading.left(if columns.about > 0 { "WHY" } else { "INCIDENT, OR WHY NOT" }, columns.why, title);
+    heading.left(if columns.about > 0 { "WHY" } else { "INCIDENT OR REASON" }, columns.why, title);
     rows::headings(frame, layout, &heading.line());
-    let empty = "no message was sent since the terminal UI started: timelines of incidents show earlier ones";
+    let empty = "no notifications since the TUI started: see incident timelines for earlier ones";
     rows::draw(model, frame, layout, lines.len(), empty, |buffer, area, index| {
         let Some(line) = lines.get(index) else { return };
         buffer.set_line(area.x, area.y, &cells(model, line, &columns), area.width);

@@ -6,49 +6,90 @@ use ratatui::layout::Rect;
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, BorderType, Clear, Widget as _};
 
-use super::cells::{put, put_lines};
-use super::help;
+use super::cells::put;
 use super::layout::Layout;
+use super::{document, help, prompt};
+use crate::keys::Action;
 use crate::model::action_queue::describe_targets;
-use crate::model::overlay::Assignee;
+use crate::model::detail::Loaded;
+use crate::model::form::{Choice, Chooser};
+use crate::model::overlay::PaletteEntry;
 use crate::model::picker::Picker;
 use crate::model::{Model, Overlay};
 use crate::text::{fit, width};
+
+const DURATION_HINT: &str = "type a duration, e.g. 45m";
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     match &model.overlay {
         None | Some(Overlay::Filter { .. } | Overlay::Confirm { .. }) => {}
         Some(Overlay::Palette(picker)) => {
-            let area = above(layout.body, 40, picker.shown.len().min(10));
-            choices(model, frame, area, "go to, or do", picker, |_| false);
+            let area = above(layout.body, 80, picker.shown.len().clamp(1, 10));
+            let inner = boxed(model, frame, area, "commands");
+            list(model, frame, inner, picker, "no matches", |name, entry| palette_label(model, name, entry));
         }
         Some(Overlay::Snooze { targets, picker }) => {
             let area = centre(layout.area, 40, picker.shown.len().max(1) + 1);
             let title = format!("snooze {} for", describe_targets(targets));
-            typed(model, frame, area, &title, picker, "type a span, such as 45m", |_| false);
+            typed(model, frame, area, &title, picker, DURATION_HINT, plain_label);
+        }
+        Some(Overlay::Override { schedule, picker }) => {
+            let area = centre(layout.area, 40, picker.shown.len().max(1) + 1);
+            let title = format!("take over {} for", schedule.name);
+            typed(model, frame, area, &title, picker, DURATION_HINT, plain_label);
         }
         Some(Overlay::Copy(picker)) => {
-            let area = centre(layout.area, 40, picker.choices.len());
-            choices(model, frame, area, "copy its", picker, |_| false);
+            let inner = boxed(model, frame, centre(layout.area, 40, picker.choices.len()), "copy");
+            list(model, frame, inner, picker, "no matches", plain_label);
         }
-        Some(Overlay::Assign { targets, picker, chosen, asking }) => {
-            let area = centre(layout.area, 50, 12);
-            let title = format!("assign {} to", describe_targets(targets));
-            let hint = if *asking { "..." } else { "type a name" };
-            let marked = |it: &Assignee| matches!(it, Assignee::User(user) if chosen.contains(user));
-            typed(model, frame, area, &title, picker, hint, marked);
+        Some(Overlay::Choose(chooser)) => draw_chooser(model, frame, layout, chooser),
+        Some(Overlay::Prompt(open)) => prompt::draw(model, frame, layout, open),
+        Some(Overlay::Postmortem { number, markdown, offset }) => {
+            let lines = match markdown {
+                Loaded::Ready(markdown) => document::lines(model, markdown),
+                Loaded::Loading | Loaded::Failed(_) => vec![Line::from(" ...")],
+            };
+            document::draw(model, frame, &format!("postmortem draft for #{number}"), &lines, *offset);
         }
-        Some(Overlay::Help { offset }) => {
-            let lines = help::lines(model);
-            let area = centre(layout.area, 90, lines.len());
-            let inner = boxed(model, frame, area, "keys");
-            put_lines(frame.buffer_mut(), inner, lines.iter().skip(*offset));
+        Some(Overlay::Help { offset, is_complete }) => {
+            let title = if *is_complete { "all keys".to_owned() } else { help::title(model) };
+            document::draw(model, frame, &title, &help::lines(model, *is_complete), *offset);
         }
     }
 }
 
+fn draw_chooser(model: &Model, frame: &mut Frame<'_>, layout: &Layout, chooser: &Chooser) {
+    let area = centre(layout.area, 60, chooser.picker.choices.len().clamp(6, 11) + 1);
+    let hint = if chooser.is_loading { "..." } else { "type to filter" };
+    let label = |name: &str, choice: &Option<Choice>| {
+        let is_marked = choice.as_ref().is_some_and(|choice| chooser.marked.contains(choice));
+        format!("{}{name}", if is_marked { "* " } else { "" })
+    };
+    let mut title = chooser.purpose.title();
+    if !chooser.marked.is_empty() {
+        title += &format!(" ({} marked)", chooser.marked.len());
+    }
+    typed(model, frame, area, &title, &chooser.picker, hint, label);
+}
+
+fn plain_label<T>(name: &str, _: &T) -> String {
+    name.to_owned()
+}
+
+/// With the key and the description, so that the palette teaches the keys.
+fn palette_label(model: &Model, name: &str, entry: &PaletteEntry) -> String {
+    let action = match entry {
+        PaletteEntry::Perform(action) => Some(*action),
+        PaletteEntry::OpenScreen(_) => Action::ALL.iter().copied().find(|action| action.name() == name),
+        PaletteEntry::SetTheme(_) | PaletteEntry::SwitchContext(_) => None,
+    };
+    let Some(action) = action else { return name.to_owned() };
+    let key = model.settings.keymap.first(action).unwrap_or_default();
+    format!("{name:<19} {key:<7} {}", action.binding().help)
+}
+
 /// A centred area of this size without borders, or as large as possible.
-fn centre(area: Rect, width: u16, height: usize) -> Rect {
+pub(super) fn centre(area: Rect, width: u16, height: usize) -> Rect {
     let height =
         u16::try_from(height).unwrap_or(u16::MAX).saturating_add(2).min(area.height.saturating_sub(2));
     let width = width.saturating_add(2).min(area.width);
@@ -63,7 +104,7 @@ fn above(area: Rect, width: u16, height: usize) -> Rect {
 }
 
 /// Clears an area and draws a border; returns the inner area.
-fn boxed(model: &Model, frame: &mut Frame<'_>, area: Rect, title: &str) -> Rect {
+pub(super) fn boxed(model: &Model, frame: &mut Frame<'_>, area: Rect, title: &str) -> Rect {
     let theme = &model.settings.theme;
     let kind = if model.settings.icons { BorderType::Rounded } else { BorderType::Plain };
     let title = crate::text::cut(title, usize::from(area.width.saturating_sub(4)));
@@ -89,18 +130,6 @@ fn spare_wide(buffer: &mut Buffer, area: Rect) {
     }
 }
 
-fn choices<T>(
-    model: &Model,
-    frame: &mut Frame<'_>,
-    area: Rect,
-    title: &str,
-    picker: &Picker<T>,
-    marked: impl Fn(&T) -> bool,
-) {
-    let inner = boxed(model, frame, area, title);
-    list(model, frame, inner, picker, "nothing is called that", marked);
-}
-
 /// A list with an input line above.
 fn typed<T>(
     model: &Model,
@@ -109,7 +138,7 @@ fn typed<T>(
     title: &str,
     picker: &Picker<T>,
     hint: &str,
-    marked: impl Fn(&T) -> bool,
+    label: impl Fn(&str, &T) -> String,
 ) {
     let inner = boxed(model, frame, area, title);
     if inner.is_empty() {
@@ -126,8 +155,8 @@ fn typed<T>(
     let column = u16::try_from(picker.input.visual_cursor()).unwrap_or(0).saturating_add(2);
     frame.set_cursor_position((inner.x + column.min(inner.width.saturating_sub(1)), inner.y));
     let below = Rect { y: inner.y + 1, height: inner.height.saturating_sub(1), ..inner };
-    let none = if picker.input.value().is_empty() { "" } else { "nothing is called that" };
-    list(model, frame, below, picker, none, marked);
+    let none = if picker.input.value().is_empty() { "" } else { "no matches" };
+    list(model, frame, below, picker, none, label);
 }
 
 fn list<T>(
@@ -136,7 +165,7 @@ fn list<T>(
     area: Rect,
     picker: &Picker<T>,
     hint: &str,
-    marked: impl Fn(&T) -> bool,
+    label: impl Fn(&str, &T) -> String,
 ) {
     let theme = &model.settings.theme;
     if picker.shown.is_empty() {
@@ -144,8 +173,7 @@ fn list<T>(
     }
     for (row, (here, _, (name, what))) in (0..).zip(picker.visible(usize::from(area.height))) {
         let mark = if here { "> " } else { "  " };
-        let chosen = if marked(what) { "* " } else { "" };
-        let text = fit(&format!("{mark}{chosen}{name}"), usize::from(area.width));
+        let text = fit(&format!("{mark}{}", label(name, what)), usize::from(area.width));
         let style = if here { theme.cursor } else { theme.plain };
         put(frame.buffer_mut(), area, row, &Line::from(Span::styled(text, style)));
     }

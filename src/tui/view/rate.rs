@@ -14,7 +14,7 @@ use crate::model::data::MINUTES;
 use crate::model::{Model, Status};
 use crate::text::{fit_right, width};
 
-const EMPTY: &str = "not known yet: the server says how many events it takes when it is connected";
+const EMPTY: &str = "no data yet: the server reports its event rate once connected";
 
 /// Width of the bars: several columns per minute, or several minutes per column.
 #[derive(Clone, Copy)]
@@ -89,7 +89,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     }
 }
 
-/// `5 min 12   15 min 40   60 min 300   most 30 at 03:12`
+/// `5 min 12   15 min 40   60 min 300   peak 30 at 03:12`
 fn totals(model: &Model, events: &[u64], columns: usize) -> Line<'static> {
     let theme = &model.settings.theme;
     let last = |minutes: usize| events.iter().rev().take(minutes).sum::<u64>();
@@ -103,7 +103,7 @@ fn totals(model: &Model, events: &[u64], columns: usize) -> Line<'static> {
         ("60 min ".to_owned(), last(60).to_string()),
     ];
     if most > 0 {
-        said.push(("most ".to_owned(), format!("{most} at {at}")));
+        said.push(("peak ".to_owned(), format!("{most} at {at}")));
     }
     said.push(("this minute ".to_owned(), now.to_string()));
     let (mut spans, mut left) = (Vec::new(), columns);
@@ -194,8 +194,7 @@ fn axis(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale) {
         let x = scale.x(area, bar);
         if let Some(n) = quarter.filter(|_| x >= free && x + 5 <= end) {
             let at = minute(at, 0).plus(std::time::Duration::from_secs(60 * n as u64));
-            let text =
-                model.settings.zoned(at).map(|at| at.strftime("%H:%M").to_string()).unwrap_or_default();
+            let text = model.settings.formatter().format_time(at);
             buffer.set_stringn(x, area.y, tick, 1, theme.rule);
             buffer.set_stringn(x, area.y + 1, &text, 5, theme.faint);
             free = x + 6;
@@ -222,7 +221,7 @@ fn opened_incidents(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale
         buffer.set_stringn(scale.x(area, bar), area.y, sign, 1, style);
     }
     let all: usize = bins.iter().map(|(number, _)| number).sum();
-    let known = if area.width < 58 { "" } else { ", of those that are known here" };
+    let known = if area.width < 58 { "" } else { " (loaded incidents only)" };
     let text = format!("{} opened{known}", crate::text::count(all, "incident"));
     let indent = " ".repeat(usize::from(scale.label));
     put(buffer, area, 1, &Line::from(Span::styled(format!("{indent}{text}"), theme.faint)));

@@ -14,7 +14,8 @@ use crate::model::read::names;
 use crate::model::{Model, Status};
 use crate::text::{age, count, width as text_width};
 
-const EMPTY: &str = "no services: write them into a file and `pd apply -f FILE`; docs/as-code.md shows one";
+const EMPTY: &str =
+    "no services: define them in a file and run `pd apply -f FILE` (see docs/guides/config-as-code.md)";
 
 /// Number of minutes in the last column.
 const HOUR: usize = 60;
@@ -57,7 +58,7 @@ pub(super) fn status_text(model: &Model) -> Option<String> {
         counts.iter().filter(|(n, _)| *n > 0).map(|(n, status)| format!("{n} {status}")).collect();
     let all = count(model.data.services.len(), "service");
     (!model.data.services.is_empty()).then(|| match said.is_empty() {
-        true => format!("{all}, all well"),
+        true => format!("{all}, all healthy"),
         false => format!("{all}: {}", said.join(", ")),
     })
 }
@@ -99,7 +100,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     heading.left("SERVICE", columns.name, title);
     heading.right("TRIG", columns.number, title);
     heading.right("ACK", columns.number, title);
-    heading.right("WAITS", columns.oldest, title);
+    heading.right("WAIT", columns.oldest, title);
     heading.right("LAST", columns.last, title);
     heading.left("LAST HOUR", columns.strip, title);
     heading.left("POLICY", columns.policy, title);

@@ -29,7 +29,7 @@ fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     let buffer = frame.buffer_mut();
-    let area = pane(&model.settings, buffer, area, "what happens", false);
+    let area = pane(&model.settings, buffer, area, "activity", false);
     let lines = lines(model, area.width);
     let first = lines.len().saturating_sub(usize::from(area.height));
     put_lines(buffer, area, &lines[first..]);

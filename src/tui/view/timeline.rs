@@ -5,38 +5,62 @@ use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use super::cells::{indented, pane, put_lines};
+use super::cells::{indented, pane, put_lines, rule};
 use crate::model::data::LogLine;
 use crate::model::detail::Loaded;
 use crate::model::{Focus, Model};
 use crate::text::paragraphs;
 use crate::theme::Theme;
 
+/// Longer runs of similar entries are folded.
+const RUN_MAX: usize = 4;
+
 /// All lines, wrapped to a width.
 pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     let faint = |text: &str| vec![Line::from(Span::styled(format!(" {text}"), model.settings.theme.faint))];
     let Some(incident) = model.current() else { return Vec::new() };
     match model.timelines.get(incident.number) {
-        None if model.is_stale() => faint("not known: offline"),
+        None if model.is_stale() => faint("unavailable offline"),
         None | Some(Loaded::Loading) => faint("..."),
         Some(Loaded::Failed(reason)) => {
-            vec![Line::from(Span::styled(format!(" cannot show it: {reason}"), model.settings.theme.bad))]
+            vec![Line::from(Span::styled(format!(" failed to load: {reason}"), model.settings.theme.bad))]
         }
         Some(Loaded::Ready(log)) => {
             let mut lines = Vec::new();
             let mut day = None;
-            for line in log {
+            let is_unfolded = model.detail.as_ref().is_some_and(|detail| detail.is_unfolded);
+            for run in log.chunk_by(|first, second| !is_unfolded && are_alike(first, second)) {
+                let line = &run[0];
                 let today = model.settings.zoned(line.at).map(|at| at.date());
                 if day.is_some_and(|day| day != today) || (day.is_none() && !is_today(model, line)) {
                     let text = today.map(|day| format!(" {day}")).unwrap_or_default();
                     lines.push(Line::from(Span::styled(text, model.settings.theme.faint)));
                 }
                 day = Some(today);
-                lines.extend(entry(model, line, usize::from(width)));
+                lines.extend(folded(model, run, usize::from(width)));
             }
             lines
         }
     }
+}
+
+/// Whether both entries record arriving alerts with their rules, or both record resolved alerts.
+fn are_alike(first: &LogLine, second: &LogLine) -> bool {
+    let is_arrival = |line: &LogLine| matches!(line.kind.as_str(), "trigger" | "event_rule_action");
+    let is_recovery = |line: &LogLine| line.kind == "alert_resolve";
+    (is_arrival(first) && is_arrival(second)) || (is_recovery(first) && is_recovery(second))
+}
+
+/// A long run of entries about alerts would bury what people did, so only its first entry is shown.
+fn folded(model: &Model, run: &[LogLine], width: usize) -> Vec<Line<'static>> {
+    if run.len() <= RUN_MAX {
+        return run.iter().flat_map(|line| entry(model, line, width)).collect();
+    }
+    let mut lines = entry(model, &run[0], width);
+    let until = model.settings.clock(run[run.len() - 1].at, model.now);
+    let text = format!("          and {} similar entries until {until}", run.len() - 1);
+    lines.push(Line::from(Span::styled(text, model.settings.theme.faint)));
+    lines
 }
 
 fn is_today(model: &Model, line: &LogLine) -> bool {
@@ -65,6 +89,30 @@ pub(super) fn style(theme: &Theme, line: &LogLine) -> Style {
     }
 }
 
+/// The lead, the bridge and the latest update stay above the timeline, in about half of this area.
+fn pinned(model: &Model, area: Rect) -> Vec<Line<'static>> {
+    let Some(incident) = model.current() else { return Vec::new() };
+    let room = usize::from(area.height / 2);
+    let mut lines = super::summary::briefing(
+        model,
+        incident,
+        usize::from(area.width),
+        room.saturating_sub(2).clamp(1, 4),
+    );
+    lines.truncate(room);
+    // Without it, the first visible timeline line could be read as a part of the update.
+    if !lines.is_empty() {
+        lines.push(rule(&model.settings, "timeline", false, usize::from(area.width)));
+    }
+    lines
+}
+
+/// The number of timeline lines that a pane of this size shows.
+pub(crate) fn page_height(model: &Model, pane: Rect) -> usize {
+    let below_title = Rect { height: pane.height.saturating_sub(1), ..pane };
+    usize::from(below_title.height) - pinned(model, below_title).len()
+}
+
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     let title = match model.current() {
         Some(incident) => incident.headline(),
@@ -72,6 +120,10 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, area: Rect) {
     };
     let buffer = frame.buffer_mut();
     let area = pane(&model.settings, buffer, area, &title, model.focus == Focus::Timeline);
+    let pinned = pinned(model, area);
+    put_lines(buffer, area, &pinned);
+    let taken = u16::try_from(pinned.len()).unwrap_or(0);
+    let area = Rect { y: area.y + taken, height: area.height - taken, ..area };
     let lines = lines(model, area.width);
     let last = lines.len().saturating_sub(usize::from(area.height));
     put_lines(buffer, area, &lines[last.saturating_sub(model.timelines.scrolled)..]);

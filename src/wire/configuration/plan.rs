@@ -1,30 +1,33 @@
 //! Requests to apply a configuration, and what it would change.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Configuration;
 
 /// The body of `POST /configuration`.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Apply {
     pub configuration: Configuration,
     /// Only report what would change.
     pub dry_run: bool,
-    /// Delete objects that the configuration does not contain, of the kinds that it does.
+    /// Delete objects that are missing from the configuration. Only affects the kinds of objects that the
+    /// configuration includes.
     pub prune: bool,
-    /// Digest of the plan that was confirmed: if the plan has changed since, nothing is applied.
+    /// The `digest` of a reviewed plan. If the plan has changed since then, nothing is applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
-    /// Delete the contact methods and integrations that the configuration's own users and services lack.
+    /// Delete contact methods and integrations that are missing from the users and services in the
+    /// configuration.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub prune_parts: bool,
-    /// Done first; the configuration has the new name.
+    /// An object to rename before the configuration is applied. The configuration must use the new name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rename: Option<Rename>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Rename {
     pub kind: pd_base::kind::Kind,
@@ -33,17 +36,17 @@ pub struct Rename {
 }
 
 /// What applying a configuration would change, or has changed.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Plan {
-    /// Equal for equal plans.
+    /// A hash of the plan. Pass it as `expect` to apply the configuration only if the plan is unchanged.
     pub digest: String,
     pub applied: bool,
     pub changes: Vec<Change>,
-    /// Shifts that change hands.
+    /// The shifts that are reassigned.
     pub effects: Vec<ShiftChange>,
-    /// Objects that the configuration does not contain, of the kinds that it does: pruning would delete them.
+    /// The objects that `prune` would delete, because they are missing from the configuration.
     pub unnamed: Vec<UnmanagedObject>,
-    /// Settings that have no effect at present.
+    /// Notes about settings that currently have no effect.
     pub notes: Vec<String>,
 }
 
@@ -52,23 +55,23 @@ crate::rest::envelope::named! {
     Configuration: "configuration", "configurations";
 }
 
-/// A change of one object.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A change to one object.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Change {
     /// `create`, `update` or `remove`.
     pub action: String,
-    /// `user`, `schedule`, …
+    /// The kind of object, such as `user` or `schedule`.
     pub kind: String,
     pub name: String,
-    /// Only for an update.
+    /// The changed fields. Present only if `action` is `update`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<Field>,
 }
 
-/// A change of one field. `before` or `after` is omitted where the field did not or will not exist.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A change to one field. `before` is omitted if the field is added, and `after` if it is removed.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Field {
-    /// `layers["Weekly"].users`
+    /// The path of the field, such as `layers["Weekly"].users`.
     pub path: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<String>,
@@ -76,28 +79,29 @@ pub struct Field {
     pub after: Option<String>,
 }
 
-/// A shift that changes hands.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A shift that is reassigned.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ShiftChange {
     /// The name of the schedule.
     pub schedule: String,
     pub time_zone: String,
-    /// ISO 8601 with the zone's offset.
+    /// The start of the shift, in ISO 8601 format with the UTC offset of `time_zone`.
     pub start: String,
     pub end: String,
-    /// Who would have been on call; omitted: nobody.
+    /// The user who would have been on call before the change. Omitted if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
-    /// Who will be; omitted: nobody.
+    /// The user who is on call after the change. Omitted if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
-    /// Number of further changes of this schedule that are not listed; set on the last one that is.
+    /// The number of additional changes to this schedule that are not listed. Set only on the last listed
+    /// change.
     #[serde(default, skip_serializing_if = "is_none")]
     pub more: usize,
 }
 
-/// An object that the configuration does not contain.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// An object that exists on the server but is missing from the configuration.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct UnmanagedObject {
     pub kind: String,
     pub name: String,

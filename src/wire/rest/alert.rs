@@ -1,5 +1,6 @@
 //! Alerts of an incident.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -8,9 +9,19 @@ use super::reference::{Linked, Reference, ReferenceInput, headed};
 use super::service::Service;
 use crate::tolerant::OrUnknown;
 
-/// The severity that the sender gave.
+/// The severity that the alert source reported.
 #[derive(
-    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, strum::IntoStaticStr,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Debug,
+    Serialize,
+    Deserialize,
+    strum::IntoStaticStr,
+    JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
@@ -21,7 +32,7 @@ pub enum Severity {
     Info,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
 pub enum AlertStatus {
@@ -29,8 +40,8 @@ pub enum AlertStatus {
     Resolved,
 }
 
-/// All events of one dedup key between its trigger and its resolve.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// An alert, which collects all events with the same dedup key from the first trigger until it is resolved.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Alert {
     #[serde(flatten)]
@@ -46,8 +57,9 @@ pub struct Alert {
     pub severity: OrUnknown<Severity>,
     pub integration: Reference,
     pub body: AlertBody,
-    /// An addition of `pd`: number of triggers, and when the last of them came.
+    /// The number of trigger events received for this alert. A `pd` extension.
     pub events: u64,
+    /// When the most recent trigger event was received. A `pd` extension.
     pub last_event_at: Option<String>,
 }
 
@@ -55,19 +67,19 @@ named! { Alert: "alert", "alerts"; }
 headed!(Alert);
 
 /// The content of the alert's first event.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AlertBody {
     #[serde(rename = "type")]
     pub kind: String,
-    /// Its links and images.
+    /// The event's links and images.
     pub contexts: Vec<Context>,
-    /// Its `custom_details`.
+    /// The event's `custom_details`.
     pub details: Option<Value>,
     pub cef_details: CefDetails,
 }
 
 /// A link or an image.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Context {
     /// `link` or `image`.
     #[serde(rename = "type")]
@@ -82,8 +94,8 @@ pub struct Context {
     pub alt: Option<String>,
 }
 
-/// The event in PagerDuty's common event format.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The event in PagerDuty's Common Event Format (PD-CEF).
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct CefDetails {
     pub severity: OrUnknown<Severity>,
     pub dedup_key: String,
@@ -94,13 +106,13 @@ pub struct CefDetails {
     pub service_group: Option<String>,
     pub client: Option<String>,
     pub client_url: Option<String>,
-    /// The time that the sender gave.
+    /// The timestamp that the alert source reported.
     pub creation_time: Option<String>,
     pub details: Option<Value>,
 }
 
-/// In a list the id is required.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// Changes to an alert. `id` is required when updating several alerts in one request.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct AlertUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,

@@ -1,5 +1,6 @@
 //! Checks that people are reached, simulations of events, and explanations of who was paged; additions of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -7,53 +8,58 @@ use super::envelope::named;
 use super::event_rule::Route;
 use super::reference::Reference;
 
-/// `GET /check`: whether escalation policies always reach someone.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The result of `GET /check`, which checks whether escalation policies always reach someone.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Check {
-    /// Whether there are no problems.
+    /// Whether the check found no problems. Warnings do not count.
     pub ok: bool,
-    /// The period that was checked, ISO 8601.
+    /// The start of the period that was checked, in ISO 8601 format.
     pub since: String,
     pub until: String,
-    /// Total numbers, including findings that are not listed.
+    /// The total number of problems, including any that are not listed in `findings`.
     pub problems: usize,
+    /// The total number of warnings, including any that are not listed in `findings`.
     pub warnings: usize,
-    /// Numbers of objects that were checked.
+    /// The number of escalation policies that were checked.
     pub policies: usize,
+    /// The number of services that were checked.
     pub services: usize,
+    /// The number of schedules that were checked.
     pub schedules: usize,
+    /// The number of users that were checked.
     pub users: usize,
-    /// Problems first.
+    /// The findings, with problems listed before warnings.
     pub findings: Vec<Finding>,
-    /// Number of findings that are not listed, because there are too many.
+    /// The number of findings that were omitted because there are too many.
     pub more: usize,
 }
 
 named! { Check: "check", "checks"; }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
-    /// `problem`: a user is not reached; `warning`: good to know.
+    /// `problem` if a page would not reach someone, or `warning` if the finding is only advisory.
     pub severity: String,
     /// `policy_reaches_nobody`, `policy_without_level`, `service_reaches_nobody`, `level_reaches_nobody`,
     /// `schedule_gap`, `overrides_run_out`, `user_unreachable`, `user_without_rule`, `last_resort_unreachable`,
-    /// `last_resort_on_console`, `service_without_integration`, `layer_absent`, `address_unusable`,
+    /// `last_resort_on_console`, `service_without_integration`, `layer_absent`, `shift_conflict`,
+    /// `address_unusable`, `calendar_unread`, `calendar_doubtful`,
     /// `contact_methods_fail`, `contact_method_unverified`, `contact_method_opted_out` or `time_zone_unknown`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The same in words.
+    /// A human-readable description of the finding.
     pub summary: String,
-    /// What it is about; null: the account.
+    /// The affected object, or null if the finding applies to the whole account.
     pub subject: Option<Reference>,
-    /// The level of a policy, from 1.
+    /// The affected escalation level, starting at 1.
     pub level: Option<usize>,
     /// Urgencies of the affected incidents.
     pub urgencies: Vec<String>,
-    /// Whether it applies all the time.
+    /// Whether the finding applies at all times.
     pub always: bool,
-    /// When it applies, unless always; in `time_zone`.
+    /// The periods during which the finding applies, in `time_zone`. Not used if `always` is true.
     pub spans: Vec<Period>,
-    /// Number of periods that are not listed.
+    /// The number of additional periods that are not listed in `spans`.
     pub more_spans: usize,
     pub time_zone: String,
 }
@@ -74,8 +80,8 @@ impl Finding {
     }
 }
 
-/// ISO 8601.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A time range, with `start` and `end` in ISO 8601 format.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Period {
     pub start: String,
     pub end: String,
@@ -84,94 +90,99 @@ pub struct Period {
 named! { Period: "period", "periods"; }
 
 /// The body of `POST /simulate`.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Simulate {
     /// An event as it would be sent to `/v2/enqueue`.
     pub event: Value,
-    /// When it comes, ISO 8601; null: now.
+    /// When the simulated event arrives, in ISO 8601 format. Default: now.
     #[serde(default)]
     pub at: Option<String>,
 }
 
-/// What would happen if nobody acted.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// What would happen after an event if nobody responded.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Simulation {
-    /// When the event would come, ISO 8601.
+    /// When the simulated event arrives, in ISO 8601 format.
     pub at: String,
-    /// What would happen to the event itself.
+    /// How the event would be routed.
     pub route: Route,
-    /// What would happen afterwards, in order.
+    /// The steps that would follow, in order.
     pub plan: Vec<Planned>,
-    /// Number of steps that are not listed.
+    /// The number of additional steps that are not listed in `plan`.
     pub more: usize,
-    /// `exhausted`, `over`, `quiet`, `later` or `too_much`.
+    /// Why the simulation ended: `exhausted` (all levels were paged), `over` (the incident resolves
+    /// automatically, or none is opened), `quiet` (there are no further automatic steps), `later` (the
+    /// remaining steps are too far ahead) or `too_much` (the simulation limit was reached).
     pub end: String,
-    /// The same in words.
+    /// A human-readable description of `end`.
     pub end_summary: String,
 }
 
 named! { Simulation: "simulation", "simulations"; }
 
-/// A step that would happen.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// One step of a simulated escalation.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Planned {
-    /// `entry`: of the timeline; `message`: to a person.
+    /// `entry` for a timeline entry, or `message` for a notification to a user.
     #[serde(rename = "type")]
     pub kind: String,
-    /// ISO 8601.
+    /// When the step would happen, in ISO 8601 format.
     pub at: String,
     /// Seconds after the event.
     pub after_seconds: u64,
     pub summary: String,
-    /// Only for a message.
+    /// The timestamps that appear in `summary`, so that clients can display them in local time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentioned_times: Vec<String>,
+    /// The notification. Present only if `type` is `message`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<PlannedMessage>,
 }
 
-/// A message that would be sent, or tried.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A notification that the server would attempt to send.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct PlannedMessage {
     pub user: Reference,
-    /// `email`, `webhook`, …
+    /// The notification channel, such as `email` or `webhook`.
     pub channel: String,
     pub contact_method: Reference,
-    /// From 1; null: the last resort, or a user who was chosen by hand.
+    /// The escalation level, starting at 1. Null for the last resort or a manually assigned user.
     pub level: Option<u8>,
-    /// From 1.
+    /// The pass through the escalation policy, starting at 1. Null if `level` is null.
     pub round: Option<u8>,
-    /// The delay of the user's notification rule; null: no rule applies.
+    /// The delay of the user's notification rule, or null if no rule applies.
     pub rule_delay_seconds: Option<u64>,
-    /// Whether it could be sent.
+    /// Whether the notification could be sent. False if no provider is configured for the channel.
     pub sent: bool,
 }
 
-/// `GET /incidents/{id}/explanation`: why each person was paged or not.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The result of `GET /incidents/{id}/explanation`, which explains why each user was or was not paged.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Explanation {
     pub incident: Reference,
-    /// The current state, and what comes next.
+    /// A description of the incident's current state and what happens next.
     pub summary: String,
-    /// Users who were paged come first.
+    /// One entry per user, starting with the users who were paged.
     pub people: Vec<Person>,
-    /// Number of users who are not listed.
+    /// The number of additional users who are not listed in `people`.
     pub more: usize,
 }
 
 named! { Explanation: "explanation", "explanations"; }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Person {
     pub user: Reference,
     pub paged: bool,
-    /// Whether a provider accepted a message to the user.
+    /// Whether a provider accepted a notification for the user.
     pub told: bool,
-    /// In order.
+    /// The reasons why the user was or was not paged, in order.
     pub reasons: Vec<Reason>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Reason {
-    /// ISO 8601; null: now.
+    /// When this happened or will happen, in ISO 8601 format. Null if it describes the current state.
     pub at: Option<String>,
     /// `paged`, `message`, `cancelled`, `acted`, `planned`, `passed_over`, `no_rule` or `unreachable`.
     #[serde(rename = "type")]

@@ -1,24 +1,27 @@
 //! Small resources that PagerDuty's clients require: abilities, vendors and licences.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, headed};
 use super::user::Role;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Abilities {
     pub abilities: Vec<String>,
 }
 
 /// A product that sends events.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Vendor {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
     pub description: Option<String>,
+    /// `email` or `api`.
+    pub generic_service_type: String,
     pub website_url: Option<String>,
     pub logo_url: Option<String>,
     pub thumbnail_url: Option<String>,
@@ -28,8 +31,9 @@ pub struct Vendor {
 named! { Vendor: "vendor", "vendors"; }
 headed!(Vendor);
 
-/// At PagerDuty, what a user's seat costs. `pd` has a single one, valid for every role.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A user license, provided for compatibility with PagerDuty. `pd` has a single license that is valid for
+/// every role.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct License {
     #[serde(flatten)]
@@ -38,17 +42,17 @@ pub struct License {
     pub description: String,
     pub role_group: String,
     pub valid_roles: Vec<Role>,
-    /// Number of users who have it; omitted for a single user's.
+    /// The number of users who have the license. Omitted when getting a single user's license.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current_value: Option<u64>,
-    /// Null: unlimited.
+    /// The number of licenses still available. Null means unlimited.
     pub allocations_available: Option<u64>,
 }
 
 named! { License: "license", "licenses"; }
 headed!(License);
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LicenseAllocation {
     pub user: Reference,
     pub license: License,

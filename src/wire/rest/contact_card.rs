@@ -1,17 +1,19 @@
 //! The contact card; an addition of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 
-/// What messages come from, for the contacts of a telephone.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A contact card with the phone numbers and email addresses that notifications are sent from, for saving to
+/// a phone's contacts.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ContactCard {
-    /// Where a telephone opens the card without a token, for four weeks.
+    /// A link that opens the card without an API token. It expires after four weeks.
     pub url: String,
-    /// The card itself.
+    /// The card in vCard format.
     pub vcard: String,
-    /// Telephone numbers and mail addresses.
+    /// The phone numbers and email addresses on the card.
     pub senders: Vec<String>,
 }
 

@@ -3,14 +3,15 @@
 use std::fmt;
 
 use pd_base::fields::present;
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::envelope::named;
 use super::reference::{Reference, headed};
 
-/// A contact method. Its type is PagerDuty's (`email_contact_method`, …) or an addition of `pd`, such as
-/// `webhook_contact_method`, whose address is the URL.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A contact method. `type` is either a PagerDuty type, such as `email_contact_method`, or a `pd` extension,
+/// such as `webhook_contact_method`. The address of a webhook is its URL.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ContactMethod {
     #[serde(flatten)]
@@ -18,7 +19,8 @@ pub struct ContactMethod {
     pub label: String,
     pub address: String,
     pub blacklisted: bool,
-    /// Whether `pd` can send there: a provider is configured. Another server may not say.
+    /// Whether a provider is configured for this type of contact method. Always true for email, webhook and
+    /// console contact methods. Servers other than `pd` may omit this field.
     pub enabled: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub country_code: Option<u16>,
@@ -28,34 +30,38 @@ pub struct ContactMethod {
     pub health: ContactHealth,
 }
 
-/// Whether messages arrive there; additions of `pd`.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// The delivery status of a contact method or team channel. These fields are `pd` extensions.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ContactHealth {
-    /// `true`: its owner has not confirmed the code yet that was sent there.
+    /// True if the owner has not yet confirmed the verification code that was sent to this address.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unverified: bool,
-    /// What came of the latest message: `sent`, `failed` or `unconfirmed`.
+    /// True if this address receives pages but not sign-in codes. To unblock it, verify it shortly after
+    /// signing in.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub sign_in_blocked: bool,
+    /// The result of the most recent notification: `sent`, `failed` or `unconfirmed`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_result: Option<String>,
-    /// Why it failed, or is unconfirmed.
+    /// Why the most recent notification failed or is unconfirmed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<String>,
-    /// When a provider last accepted a message, ISO 8601.
+    /// When a provider last accepted a notification for this address, in ISO 8601 format.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_sent_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failed_at: Option<String>,
-    /// When its owner last answered a test that was sent there.
+    /// When the owner last replied to a test page that was sent to this address.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub test_answered_at: Option<String>,
-    /// Since when the provider blocks messages, because their recipient has texted STOP.
+    /// When the recipient opted out by texting STOP. The provider blocks messages while this is set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub opted_out_at: Option<String>,
 }
 
-/// A code that was sent to a new address.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The verification code that was sent to a new contact method.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Verification {
     pub code: String,
 }
@@ -63,7 +69,7 @@ pub struct Verification {
 named! { ContactMethod: "contact_method", "contact_methods"; Verification: "verification", "verifications"; }
 headed!(ContactMethod);
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ContactMethodUpdate {
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
@@ -71,14 +77,23 @@ pub struct ContactMethodUpdate {
     pub label: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// A number, or a string that contains one.
+    /// The country calling code, as a number or a numeric string. In an update, 0 removes it.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "number_or_text")]
     pub country_code: Option<u16>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub send_short_email: Option<bool>,
-    /// An addition of `pd`: proves the sender to the receiver, as by signing a webhook's bodies. Never shown.
+    /// A secret that authenticates `pd` to the receiver, for example by signing webhook payloads. It is never
+    /// returned. A `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub secret: Option<Option<String>>,
+}
+
+impl ContactMethodUpdate {
+    /// An update to an address as a person typed it, which must not inherit the old number's country code.
+    pub fn replacing_address(address: String) -> Self {
+        let country_code = (!address.trim_start().starts_with('+')).then_some(0);
+        Self { address: Some(address), country_code, ..Self::default() }
+    }
 }
 
 named! { ContactMethodUpdate: "contact_method", "contact_methods"; }

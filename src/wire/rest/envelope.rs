@@ -1,8 +1,10 @@
 //! Envelopes: every body is an object with one key that names its content; lists add their position.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{IgnoredAny, MapAccess, Visitor};
 use serde::ser::SerializeMap as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
@@ -48,16 +50,22 @@ pub struct Paged<T> {
     pub page: Page,
 }
 
+impl<T> Paged<T> {
+    pub fn new(items: Vec<T>, page: Page) -> Self {
+        Self { items, page }
+    }
+}
+
 /// Position of a page in its list.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Page {
-    /// Size of pages that was applied; at most 100.
+    /// The page size that was applied, at most 100.
     pub limit: u32,
     /// Number of items before this page.
     pub offset: u32,
     /// Whether there are items after this page.
     pub more: bool,
-    /// Total number of items; null unless requested.
+    /// The total number of items. Null unless requested with `total=true`.
     #[serde(default)]
     pub total: Option<u64>,
 }
@@ -108,6 +116,40 @@ impl<'de, T: Named + Deserialize<'de>> Deserialize<'de> for Paged<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let wrapped = Wrapped { key: T::MANY, item: PhantomData };
         deserializer.deserialize_map(wrapped).map(|(items, page)| Self { items, page })
+    }
+}
+
+impl<T: Named + JsonSchema> JsonSchema for One<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("{}Envelope", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({"type": "object", "properties": {T::ONE: generator.subschema_for::<T>()}, "required": [T::ONE]})
+    }
+}
+
+impl<T: Named + JsonSchema> JsonSchema for Many<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("{}List", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let items = generator.subschema_for::<Vec<T>>();
+        json_schema!({"type": "object", "properties": {T::MANY: items}, "required": [T::MANY]})
+    }
+}
+
+impl<T: Named + JsonSchema> JsonSchema for Paged<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("{}Page", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut properties = Page::json_schema(generator).as_value()["properties"].clone();
+        properties[T::MANY] = generator.subschema_for::<Vec<T>>().into();
+        let required = [T::MANY, "limit", "offset", "more"];
+        json_schema!({"type": "object", "properties": properties, "required": required})
     }
 }
 

@@ -3,6 +3,7 @@
 use std::ops::Deref;
 
 use pd_base::fields::present;
+use schemars::JsonSchema;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -14,19 +15,20 @@ use super::service::Service;
 use super::user::User;
 use crate::tolerant;
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// An escalation policy, which defines who is paged and in what order.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct EscalationPolicy {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
     pub description: Option<String>,
-    /// How often all levels are repeated after the first round.
+    /// How many times the policy repeats after all levels have been paged.
     pub num_loops: u8,
     /// `if_has_services` or `always`.
     pub on_call_handoff_notifications: String,
     pub escalation_rules: Vec<EscalationRule>,
-    /// Services that use it.
+    /// The services that use this policy.
     pub services: Vec<Linked<Service>>,
     pub teams: Vec<Reference>,
 }
@@ -34,24 +36,25 @@ pub struct EscalationPolicy {
 named! { Kind::Policy: EscalationPolicy, EscalationPolicyUpdate; }
 headed!(EscalationPolicy);
 
-/// One level.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// One level of an escalation policy.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct EscalationRule {
     pub id: String,
     pub escalation_delay_in_minutes: u64,
-    /// An addition of `pd`: the delay to the second.
+    /// The exact escalation delay in seconds. A `pd` extension.
     pub escalation_delay_in_seconds: Option<u64>,
     pub targets: Vec<TargetLink>,
-    /// An addition of `pd`: the team channels in which it posts.
+    /// The team channels that this level posts to. A `pd` extension.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<Reference>,
-    /// Only with `include[]=escalation_rule_assignment_strategies`.
+    /// Present only with `include[]=escalation_rule_assignment_strategies`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub escalation_rule_assignment_strategy: Option<AssignmentStrategy>,
 }
 
-/// A user or a schedule, itself with `include[]=targets`.
-#[derive(Clone, PartialEq, Debug, Serialize)]
+/// A reference to a user, schedule or team. With `include[]=targets`, users and schedules are full objects. Teams as
+/// targets are a `pd` extension.
+#[derive(Clone, PartialEq, Debug, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum TargetLink {
     User(Box<User>),
@@ -88,14 +91,14 @@ impl<'de> Deserialize<'de> for TargetLink {
 }
 
 /// Which of a level's targets are paged: `assign_to_everyone` or `round_robin`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct AssignmentStrategy {
     #[serde(rename = "type")]
     pub kind: String,
 }
 
-/// Levels are replaced as a whole.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A request to create or update an escalation policy. `escalation_rules` replaces all existing levels.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct EscalationPolicyUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
@@ -107,32 +110,35 @@ pub struct EscalationPolicyUpdate {
     pub on_call_handoff_notifications: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation_rules: Option<Vec<EscalationRuleUpdate>>,
-    /// Replaces its teams; omitted: unchanged.
+    /// Replaces the policy's teams. Unchanged if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub teams: Option<Vec<ReferenceInput>>,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EscalationRuleUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// A fraction of a minute is an addition of `pd`.
+    /// The escalation delay in minutes. Fractional values are a `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation_delay_in_minutes: Option<f64>,
-    /// An addition of `pd`: overrides the minutes unless they were changed.
+    /// The escalation delay in seconds. If `escalation_delay_in_minutes` is also set, it takes precedence
+    /// unless it equals this value rounded up to whole minutes. A `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation_delay_in_seconds: Option<u64>,
     pub targets: Vec<ReferenceInput>,
-    /// An addition of `pd`. Default: unchanged, since PagerDuty's clients do not know them.
+    /// The team channels that this level posts to. Unchanged if omitted, because PagerDuty clients do not
+    /// send this field. A `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channels: Option<Vec<ReferenceInput>>,
-    /// Default: unchanged in a level whose id is given, `assign_to_everyone` in a new one.
+    /// If omitted, an existing level (identified by `id`) keeps its strategy, and a new level uses
+    /// `assign_to_everyone`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escalation_rule_assignment_strategy: Option<AssignmentStrategyUpdate>,
 }
 
-/// Its name, or the object as in responses.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// An assignment strategy, given either by name or as the object that responses contain.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum AssignmentStrategyUpdate {
     Object(AssignmentStrategy),

@@ -1,5 +1,6 @@
 //! The first and the latest event of each alert in full; an addition of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -7,7 +8,7 @@ use super::envelope::named;
 use super::reference::Reference;
 use crate::tolerant::OrUnknown;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
 pub enum Which {
@@ -15,12 +16,12 @@ pub enum Which {
     Latest,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct StoredEvent {
     pub which: OrUnknown<Which>,
     pub alert: Reference,
     pub accepted_at: String,
-    /// The body as it was received; null if it was deleted.
+    /// The event payload as it was received, or null if it has been deleted.
     pub event: Option<Value>,
 }
 

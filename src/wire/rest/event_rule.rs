@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use pd_base::fields::is_default;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -11,44 +12,44 @@ use super::incident::{Hold, Urgency};
 use super::reference::{Reference, ReferenceInput};
 use crate::tolerant::OrUnknown;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EventRule {
-    /// Unique in its list.
+    /// Must be unique within the list of rules.
     pub name: String,
-    /// When it applies. Default: always.
+    /// The condition that an event must match. If omitted, the rule matches every event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<String>,
     #[serde(default)]
     pub disabled: bool,
-    /// Whether later rules are skipped when it applies.
+    /// Whether to skip the remaining rules if this rule matches.
     #[serde(default)]
     pub stop: bool,
     #[serde(default)]
     pub actions: RuleActions,
-    /// Only in responses.
+    /// Statistics for the rule. Present only in responses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counts: Option<RuleCounts>,
-    /// Only record what it would do.
+    /// Run the rule in shadow mode, which records what it would do without applying its actions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
 }
 
 named! { Kind::EventRule: EventRule; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RuleActions {
-    /// Only count the event.
+    /// Discard the event. It is counted, but does not create an alert.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub drop: bool,
-    /// Record the alert, and page nobody.
+    /// Record the alert without paging.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub suppress: bool,
-    /// Seconds after which it pages if it still fires.
+    /// Page only if the alert is still open after this many seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pause: Option<u64>,
-    /// The service that gets the event; global rules only.
+    /// The service to route the event to. Only allowed in global rules.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub route_to: Option<ReferenceInput>,
     /// `critical`, `error`, `warning` or `info`.
@@ -56,80 +57,84 @@ pub struct RuleActions {
     pub severity: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<ReferenceInput>,
-    /// Fields to overwrite, each with a template.
+    /// The event fields to overwrite, as a map from field name to template.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub set: BTreeMap<String, String>,
-    /// The template of a note on the incident.
+    /// A template for a note to add to the incident.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
 }
 
-/// Effects of a rule that no incident shows.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Counters for the effects of a rule that are not visible on any incident.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct RuleCounts {
     pub dropped: u64,
-    /// Number of events for which it could not be evaluated.
+    /// The number of events for which the rule could not be evaluated.
     pub failed: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<String>,
-    /// ISO 8601.
+    /// When the most recent event was counted, in ISO 8601 format.
     #[serde(default)]
     pub last_at: Option<String>,
-    /// Number of events that it matched in shadow.
+    /// The number of events that the rule matched in shadow mode.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shadowed: u64,
 }
 
 /// The body of `POST /event_rules/test`: an event as it would be sent to `/v2/enqueue`.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RouteTest {
     pub event: Value,
 }
 
-/// Where an event would go, and why.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// How an event would be routed, and why.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Route {
     /// `opens`, `joins`, `repeats`, `acknowledges`, `resolves`, `drops` or `nothing`.
     pub outcome: String,
-    /// The same in words.
+    /// A human-readable description of the outcome.
     pub summary: String,
-    /// The service that would get it.
+    /// The service that would receive the event.
     pub service: Reference,
     pub integration: Reference,
     pub dedup_key: String,
-    /// The incident that it would open, join or change.
+    /// The incident that the event would open, join or update.
     pub incident: Option<RouteIncident>,
-    /// Who would be paged, by name.
+    /// The names of the users who would be paged.
     pub pages: Vec<String>,
     /// The result of each rule, in order.
     pub steps: Vec<RouteStep>,
     /// Entries that would be added to the timeline, in order.
     pub timeline: Vec<String>,
+    /// The timestamps that appear in `summary` and `timeline`, so that clients can display them in local
+    /// time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mentioned_times: Vec<String>,
 }
 
 named! { Route: "route", "routes"; }
 
 /// The incident that an event would open or change.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct RouteIncident {
-    /// Null: it would be a new one.
+    /// The existing incident, or null if the event would open a new one.
     pub existing: Option<Reference>,
     pub title: String,
     pub urgency: OrUnknown<Urgency>,
-    /// By name.
+    /// The name of the priority.
     pub priority: Option<String>,
-    /// Why nobody would be paged for the time being.
+    /// Why the incident would be held instead of paging anyone.
     pub hold: Option<Hold>,
 }
 
 /// The result of one rule.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct RouteStep {
     /// `global` or `service`.
     pub scope: String,
     pub rule: String,
     /// `applied`, `not_matched`, `disabled`, `failed` or `passed_over`.
     pub outcome: String,
-    /// What it did, or why not.
+    /// What the rule did, or why it was not applied.
     pub detail: String,
 }

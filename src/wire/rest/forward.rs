@@ -1,11 +1,13 @@
 //! Forwards, an addition of `pd`: in REST and in files.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// Forwards a service's events to another alerting system. A `pd` extension.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Forward {
     #[serde(flatten)]
@@ -14,24 +16,26 @@ pub struct Forward {
     pub service: Reference,
     pub to: String,
     pub url: String,
-    /// Numbers of events.
+    /// The number of events that are queued for forwarding.
     pub waiting: usize,
+    /// The number of events that have been forwarded.
     pub sent: u64,
+    /// The number of events that were skipped.
     pub skipped: u64,
-    /// Why events wait, or were skipped in the last day.
+    /// Why events are queued, or why an event was skipped in the last day.
     pub problem: Option<String>,
 }
 
-/// Identified by its name.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The settings of a forward, which is identified by its name.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ForwardSettings {
     pub name: String,
-    /// A name.
+    /// The name of the service whose events are forwarded.
     pub service: String,
     /// `pagerduty`, `opsgenie`, `alertmanager` or `url`.
     pub to: String,
-    /// PagerDuty and Opsgenie have a default.
+    /// The destination URL. Optional for PagerDuty and Opsgenie, which have a default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
     /// The receiver's key or token. Never exported, and unchanged if omitted.

@@ -1,14 +1,16 @@
 //! Integrations of a service: where its events come in.
 
 use pd_base::integration::settings::Settings;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
 use crate::tolerant::or_default;
 
-/// Its key is the `routing_key` of events.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// An integration, through which a service receives events. Use its `integration_key` as the `routing_key` of
+/// events.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Integration {
     #[serde(flatten)]
@@ -16,23 +18,24 @@ pub struct Integration {
     pub name: String,
     pub service: Reference,
     pub created_at: String,
-    /// Null unless it was given at creation.
+    /// Null unless a vendor was specified when the integration was created.
     pub vendor: Option<Reference>,
     pub integration_key: String,
     #[serde(flatten, deserialize_with = "or_default")]
     pub settings: Settings,
-    /// An addition of `pd`: whether it has a secret, and takes only signed requests.
+    /// Whether the integration has a signing secret and accepts only signed requests. A `pd` extension.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub signed: bool,
-    /// An addition of `pd`: until when a key works that was replaced; absent if none does.
+    /// When the previous routing key expires after a key rotation. Omitted if no previous key is still valid.
+    /// A `pd` extension.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub former_key_until: Option<String>,
 }
 
-/// An addition of `pd`: the request for a new key.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// A request to rotate an integration's routing key. A `pd` extension.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct KeyReplacement {
-    /// For how long earlier keys still work.
+    /// How long previous keys remain valid, in seconds.
     pub overlap_seconds: u64,
 }
 
@@ -41,40 +44,43 @@ named! { KeyReplacement: "key_replacement", "key_replacements"; }
 named! { Integration: "integration", "integrations"; }
 headed!(Integration);
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct IntegrationUpdate {
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// Determines the type of a new integration if `type` is omitted or is `service_integration`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vendor: Option<ReferenceInput>,
-    /// Those that are left out stay.
+    /// Omitted settings are unchanged.
     #[serde(flatten)]
     pub settings: Settings,
-    /// An addition of `pd`. An empty text removes it.
+    /// The secret that the alert source signs requests with. An empty string removes it. A `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
-    /// An addition of `pd`, for a new integration: the key that its sender has already.
+    /// An existing routing key to use instead of a generated one. Only used when creating an integration.
+    /// A `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
 }
 
 named! { IntegrationUpdate: "integration", "integrations"; }
 
-/// What to enter in the sender.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Instructions for configuring the alert source to send events to an integration.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Instructions {
     pub text: String,
 }
 
-/// Something that a sender sent, and what became of it.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A payload that was received from an alert source, and the result of processing it.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Arrival {
-    /// A number that grows by one. What is known only from the stored state has the address of its event instead.
+    /// A sequence number. Entries that are loaded from the database instead of this server's memory have the
+    /// event's storage address instead.
     pub id: String,
     pub at: String,
-    /// The endpoint, such as `email`.
+    /// How the payload was received, such as `email`.
     pub via: String,
     pub service: Option<String>,
     pub integration: Option<String>,
@@ -84,14 +90,14 @@ pub struct Arrival {
     pub result: String,
 }
 
-/// A mail that another mail server has accepted.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// An email that another mail server has accepted and is passing on to `pd`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct IncomingMail {
-    /// Of the envelope, if it is known.
+    /// The envelope sender address, if known.
     pub from: Option<String>,
     #[serde(default)]
     pub to: Vec<String>,
-    /// Base64.
+    /// The raw email message, encoded in Base64.
     pub message: String,
 }
 

@@ -1,24 +1,25 @@
 //! Links of an incident: an addition of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Link {
     pub id: String,
     pub href: String,
-    /// May be empty.
+    /// The link text, which may be empty.
     pub text: String,
-    /// Who added it.
+    /// The user who added the link.
     pub user: Reference,
     pub created_at: String,
 }
 
 named! { Link: "link", "links"; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LinkCreate {
     pub href: String,
     #[serde(default)]

@@ -1,17 +1,18 @@
 //! The mail relays, and whether they accept mail; an addition of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 
 /// A configured mail relay.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MailRelay {
-    /// As in the configuration, with its port.
+    /// The relay's URL from the server configuration, including the port.
     pub url: String,
-    /// Why it accepts no mail; null: no problem is known.
+    /// Why the relay is not accepting email, or null if there is no known problem.
     pub problem: Option<String>,
-    /// What to change, if known.
+    /// How to fix the problem, if known.
     pub todo: Option<String>,
 }
 

@@ -1,19 +1,20 @@
 //! Maintenance windows; the condition and the recurrence are additions of `pd`.
 
 use pd_base::fields::present;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
 
 /// A period in which events are recorded and nobody is paged.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct MaintenanceWindow {
     #[serde(flatten)]
     pub head: Reference,
     pub description: String,
-    /// For a recurring window: the current or the next time.
+    /// When the window starts. For a recurring window, this is the start of the current or next occurrence.
     pub start_time: String,
     pub end_time: String,
     pub services: Vec<Reference>,
@@ -21,10 +22,10 @@ pub struct MaintenanceWindow {
     pub created_by: Option<Reference>,
     /// `future`, `ongoing` or `past`.
     pub status: String,
-    /// The alerts that it covers; omitted: all.
+    /// The condition that selects which alerts the window covers. If omitted, it covers all alerts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub condition: Option<String>,
-    /// Omitted if it does not recur.
+    /// Omitted if the window does not recur.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recurrence: Option<Recurrence>,
 }
@@ -32,20 +33,20 @@ pub struct MaintenanceWindow {
 named! { Kind::Window: MaintenanceWindow, WindowUpdate; }
 headed!(MaintenanceWindow);
 
-/// When a window recurs.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The schedule of a recurring maintenance window.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Recurrence {
-    /// `weekly`.
+    /// Always `weekly`.
     #[serde(rename = "type", default = "weekly")]
     pub kind: String,
-    /// An IANA name.
+    /// An IANA time zone name.
     pub time_zone: String,
     /// 1 is Monday, 7 is Sunday.
     pub days_of_week: Vec<u8>,
     /// `HH:MM` or `HH:MM:SS`.
     pub start_time_of_day: String,
     pub duration_seconds: u64,
-    /// ISO 8601; it does not recur after that.
+    /// The time after which the window no longer recurs, in ISO 8601 format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<String>,
 }
@@ -54,8 +55,11 @@ fn weekly() -> String {
     "weekly".to_owned()
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct WindowUpdate {
+    /// PagerDuty requires it; `pd` ignores it.
+    #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,19 +1,21 @@
 //! What messages about an incident say; an addition of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 
-/// A message as a channel would send it now.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A preview of the notification that a channel would send now.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct MessagePreview {
-    /// `sms`, as in files.
+    /// The channel's name as used in configuration files, such as `sms`.
     pub channel: String,
     /// Null if the channel has no subjects or titles.
     pub subject: Option<String>,
-    /// What the reader sees or hears.
+    /// The text that the recipient sees or hears.
     pub text: String,
-    /// The HTML of a mail, or the JSON that a provider gets; null for others.
+    /// The HTML body of an email, or the JSON payload sent to the provider. Null for channels that have
+    /// neither.
     pub body: Option<String>,
 }
 

@@ -1,14 +1,15 @@
 //! Notes on incidents.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Note {
     pub id: String,
-    /// Its author.
+    /// The author of the note.
     pub user: Reference,
     pub channel: NoteChannel,
     pub content: String,
@@ -17,12 +18,12 @@ pub struct Note {
 
 named! { Note: "note", "notes"; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct NoteChannel {
     pub summary: String,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NoteCreate {
     pub content: String,
 }

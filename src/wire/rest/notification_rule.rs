@@ -1,5 +1,6 @@
 //! Notification rules: which contact method is used after which delay.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::contact_method::ContactMethod;
@@ -8,8 +9,9 @@ use super::incident::Urgency;
 use super::reference::{Linked, Reference, ReferenceInput, headed};
 use crate::tolerant::OrUnknown;
 
-/// The type of its contact method never ends in `_reference`.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A rule that determines which contact method is notified of a page, and after what delay. Unlike in other
+/// references, the `type` of `contact_method` never ends in `_reference`.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct NotificationRule {
     #[serde(flatten)]
@@ -22,7 +24,7 @@ pub struct NotificationRule {
 named! { NotificationRule: "notification_rule", "notification_rules"; }
 headed!(NotificationRule);
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct NotificationRuleUpdate {
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
@@ -36,8 +38,8 @@ pub struct NotificationRuleUpdate {
 
 named! { NotificationRuleUpdate: "notification_rule", "notification_rules"; }
 
-/// Tells a user that a shift starts or ends.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A rule that notifies a user when their shift starts or ends.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct HandoffRule {
     pub id: String,
     pub handoff_type: OrUnknown<HandoffType>,
@@ -45,14 +47,14 @@ pub struct HandoffRule {
     pub contact_method: Linked<ContactMethod>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
 pub struct HandoffRuleUpdate {
     pub handoff_type: Option<HandoffType>,
     pub notify_advance_in_minutes: Option<u64>,
     pub contact_method: Option<ReferenceInput>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum HandoffType {
@@ -61,8 +63,8 @@ pub enum HandoffType {
     Offcall,
 }
 
-/// An addition of `pd`: tells a user that somebody else has acknowledged or resolved their incident.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A rule that notifies a user when someone else acknowledges or resolves their incident. A `pd` extension.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct StatusRule {
     pub id: String,
     pub status: OrUnknown<NewStatus>,
@@ -70,14 +72,14 @@ pub struct StatusRule {
     pub contact_method: Linked<ContactMethod>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
 pub struct StatusRuleUpdate {
     pub status: Option<NewStatus>,
     pub urgency: Option<Urgency>,
     pub contact_method: Option<ReferenceInput>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum NewStatus {

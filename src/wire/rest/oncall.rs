@@ -1,5 +1,6 @@
 //! Who is on call.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
@@ -8,9 +9,10 @@ use super::reference::Linked;
 use super::schedule::Schedule;
 use super::user::User;
 
-/// A user who is on call at a level of a policy. Schedule, start and end are null for a user who is a target itself,
-/// and so always on call. The end is null, too, if the schedule has none.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A user who is on call at one level of an escalation policy. If the level targets the user directly, they
+/// are always on call, and `schedule`, `start` and `end` are null. `end` is also null if the shift never
+/// ends.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Oncall {
     pub escalation_policy: Linked<EscalationPolicy>,
     pub escalation_level: u32,

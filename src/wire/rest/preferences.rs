@@ -1,20 +1,23 @@
 //! What a user is told besides pages; an addition of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Preferences {
-    /// No notices of changed shifts, and no summaries at handoffs.
+    /// Turns off notifications about shift changes, and handoff summaries.
     pub mute_shift_notices: bool,
     pub subscriptions: Vec<Subscription>,
 }
 
-/// At most one of `service` and `team`; neither means all incidents.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// A subscription to status updates or the weekly report. Specify at most one of `service` and `team`. If
+/// both are omitted, the subscription covers all incidents.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "TopicSubscription")]
 pub struct Subscription {
     pub to: Topic,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -23,7 +26,7 @@ pub struct Subscription {
     pub team: Option<Reference>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Topic {
     StatusUpdates,

@@ -3,6 +3,7 @@
 use std::ops::Deref;
 
 use pd_base::kind::Kind;
+use schemars::JsonSchema;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -12,14 +13,14 @@ use crate::tolerant;
 /// The fields of a [`Reference`] in JSON.
 pub(crate) const HEAD: [&str; 5] = ["id", "type", "summary", "self", "html_url"];
 
-/// The fields that every object begins with. On their own they are a reference, whose type ends in `_reference`.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A reference to another object, whose `type` ends in `_reference`. Full objects contain the same fields.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Reference {
     pub id: String,
     #[serde(rename = "type")]
     pub kind: String,
-    /// Its name.
+    /// A short, human-readable description of the object, usually its name.
     pub summary: Option<String>,
     #[serde(rename = "self")]
     pub self_url: Option<String>,
@@ -52,9 +53,10 @@ impl AnyObject {
     }
 }
 
-/// A reference, or with `include[]` the object itself.
-#[derive(Clone, PartialEq, Debug, Serialize)]
+/// A reference, or the full object if requested with `include[]`.
+#[derive(Clone, PartialEq, Debug, Serialize, JsonSchema)]
 #[serde(untagged)]
+#[schemars(rename = "Linked{T}")]
 pub enum Linked<T> {
     Object(Box<T>),
     Reference(Reference),
@@ -113,8 +115,9 @@ macro_rules! headed {
 }
 pub(crate) use headed;
 
-/// A reference in a request: only its id is used. The type may be `X` or `X_reference`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// A reference in a request. Only `id` is used. `type` may be given with or without the `_reference` suffix.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ReferenceById")]
 pub struct ReferenceInput {
     pub id: String,
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
@@ -122,6 +125,10 @@ pub struct ReferenceInput {
 }
 
 impl ReferenceInput {
+    pub fn incident(id: impl Into<String>) -> Self {
+        Self { id: id.into(), kind: Some("incident_reference".to_owned()) }
+    }
+
     pub fn new(kind: Kind, id: impl Into<String>) -> Self {
         Self { id: id.into(), kind: Some(format!("{}_reference", kind.names().singular)) }
     }

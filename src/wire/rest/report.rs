@@ -1,23 +1,25 @@
 //! Reports, ratings and trials of event rules; additions of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::{Named, named};
 
 /// The body of `POST /reports/people`.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct WorkingTimes {
-    /// Its start and end. Default: `22:00` and `06:00`.
+    /// The start and end of night hours. Default: `22:00` and `06:00`.
     pub night: Option<[String; 2]>,
-    /// Each a date, or the text of an iCalendar file.
+    /// The holidays. Each item is either a date or the contents of an iCalendar file.
     pub holidays: Vec<String>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "{Row}Report")]
 pub struct Report<Row> {
     pub rows: Vec<Row>,
-    /// What a reader must know about the figures.
+    /// Caveats to consider when interpreting the report.
     pub notes: Vec<String>,
 }
 
@@ -26,13 +28,15 @@ impl<Row> Named for Report<Row> {
     const MANY: &'static str = "reports";
 }
 
-/// What one user carried in one month. Each hour and page counts for one kind of time.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+/// One user's on-call load in one month. Each hour and page is counted in exactly one category: holiday,
+/// weekend, night or day.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct PersonRow {
-    /// `2026-11`.
+    /// The month, such as `2026-11`.
     pub month: String,
-    /// The user's id and name.
+    /// The user's ID.
     pub id: String,
+    /// The user's name.
     pub user: String,
     pub hours: f64,
     pub day_hours: f64,
@@ -44,7 +48,7 @@ pub struct PersonRow {
     pub night_pages: u64,
     pub weekend_pages: u64,
     pub holiday_pages: u64,
-    /// Pages that came in one message count once.
+    /// The number of times the user was interrupted. Pages that arrive together count as one interruption.
     #[serde(default)]
     pub interruptions: u64,
     #[serde(default)]
@@ -55,8 +59,8 @@ pub struct PersonRow {
     pub holiday_interruptions: u64,
 }
 
-/// How fast the incidents of a service were answered.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// How quickly a service's incidents were acknowledged and resolved.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ServiceRow {
     pub service: String,
     pub incidents: u64,
@@ -69,8 +73,8 @@ pub struct ServiceRow {
     pub p90_seconds_to_resolve: Option<u64>,
 }
 
-/// What an alert has cost, and whether it was worth it.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// How many incidents and pages an alert caused, and how responders rated them.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NoiseRow {
     pub alert: String,
     pub service: String,
@@ -82,46 +86,53 @@ pub struct NoiseRow {
     pub not_worth_it: usize,
 }
 
-/// `GET /reports/promise`. Shares are from 0 to 1, and null where there was nothing to count.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The SLO report returned by `GET /reports/promise`. Shares range from 0 to 1, and are null if there is no
+/// data.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
+#[schemars(rename = "SloReport")]
 pub struct Promise {
     pub since: String,
     pub until: String,
     pub events_accepted: u64,
-    /// Requests that were told to try again later.
+    /// The number of requests that were rejected with a retryable error.
     pub events_refused: u64,
     pub accepted_share: Option<f64>,
+    /// Whether the period includes an outage, during which requests may not have been counted.
+    pub counts_incomplete: bool,
     pub urgent_first_pages: u64,
     pub pages_in_time: u64,
     pub in_time_share: Option<f64>,
+    /// The number of pages that servers sent from their outage buffers while the database was unavailable.
+    pub outage_pages: u64,
     pub away_seconds: f64,
-    /// Oldest first.
+    /// The SLO misses, oldest first.
     pub misses: Vec<Miss>,
-    /// What a reader must know about the figures.
+    /// Caveats to consider when interpreting the report.
     pub notes: Vec<String>,
 }
 
 named! { Promise: "promise", "promises"; }
 
-/// A time in which the promise was not kept.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// An SLO miss, such as an outage or a late page.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Miss {
     pub at: String,
-    /// `away`, `events_refused` or `page_late`.
+    /// `away` (the server was down), `unavailable` (no server could store events), `buffered` (a server used its
+    /// outage buffer), `data_loss`, `events_refused` or `page_late`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// How long it lasted; null: a page that no provider has confirmed.
+    /// The duration of the outage or delay. Null for a page that no provider has confirmed.
     pub seconds: Option<f64>,
-    /// Only for `page_late`.
+    /// The affected incident. Set only if `type` is `page_late`.
     pub incident_number: Option<u64>,
     pub summary: String,
     pub cause: String,
 }
 
-/// What a rule on trial would have done to a past alert.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// The effect that a proposed event rule would have had on a past alert.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TrialRow {
     pub incident_number: u64,
     pub created_at: String,
@@ -131,7 +142,7 @@ pub struct TrialRow {
     pub effect: String,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Rating {
     pub worth_it: bool,
 }

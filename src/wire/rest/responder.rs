@@ -1,11 +1,12 @@
 //! Responder requests, and the users who were asked.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput};
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Responder {
     /// `pending`, `joined`, `declined` or `cancelled`.
     pub state: String,
@@ -19,8 +20,8 @@ pub struct Responder {
 
 named! { Responder: "incidents_responder", "incidents_responders"; }
 
-/// All responders whom one user requested at one time.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// A request from one user for additional responders to join an incident.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ResponderRequest {
     pub incident: Reference,
     pub requester: Reference,
@@ -31,13 +32,14 @@ pub struct ResponderRequest {
 
 named! { ResponderRequest: "responder_request", "responder_requests"; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct RequestTarget {
     pub responder_request_target: Target,
 }
 
-/// A requested user or policy, and the responders that this led to.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// The user or escalation policy that a responder request targets, and the responders who were asked as a
+/// result.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Target {
     pub id: String,
     #[serde(rename = "type")]
@@ -46,7 +48,7 @@ pub struct Target {
     pub incidents_responders: Vec<Responder>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RequestCreate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requester_id: Option<String>,
@@ -55,20 +57,45 @@ pub struct RequestCreate {
     pub responder_request_targets: Vec<NewTarget>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct NewTarget {
     pub responder_request_target: ReferenceInput,
 }
 
-/// Cancels requests to these targets; without targets, all of them.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Cancels the responder requests to the given targets, or all requests if no targets are given.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct RequestCancel {
     #[serde(default)]
-    pub responder_request_targets: Vec<NewTarget>,
+    pub responder_request_targets: Vec<CancelTarget>,
 }
 
-/// The caller's own answer to a responder request; an addition of `pd`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "expected a target with `type` and `id`")]
+pub enum CancelTarget {
+    /// PagerDuty's format. A target that was not asked to respond has the result `not_found`.
+    Flat(ReferenceInput),
+    /// The format used to request responders. Naming a user who was not asked to respond is an error.
+    Nested(NewTarget),
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct RequestCancelled {
+    pub responder_request_targets: Vec<CancelOutcome>,
+    /// The incident's most recent responder request.
+    pub responder_request: Option<ResponderRequest>,
+}
+
+/// The result of canceling the responder request to one target.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CancelOutcome {
+    #[serde(flatten)]
+    pub target: ReferenceInput,
+    /// `cancelled`, `not_found`, or the reply that had already been given: `joined` or `declined`.
+    pub result: String,
+}
+
+/// The caller's reply to a responder request. A `pd` extension.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct RequestReply {
     /// `joined` or `declined`.
     pub state: String,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::analysis::Period;
@@ -9,143 +10,225 @@ use super::envelope::named;
 use super::reference::{Reference, ReferenceInput};
 use crate::configuration::ShiftChange;
 
-/// What a request does to shifts, or would do with `dry_run=true`.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// How a request changed shifts, or how it would change them if `dry_run=true`.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Effect {
     pub applied: bool,
-    /// Whether all is as requested already.
+    /// Whether the request changes nothing, because the requested state is already in effect.
     pub unchanged: bool,
     pub moves: Vec<ShiftChange>,
-    /// Who gets too much in a row, or stays on call although away.
+    /// Warnings about users who end up on call for many days in a row, or who still have time off from a
+    /// calendar after canceling their time off.
     pub warnings: Vec<String>,
 }
 
-/// A time in which a user is away, by their own word or by a calendar.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A period of time off that was entered for a user or imported from a calendar.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct TimeAway {
     pub user: Reference,
-    /// In the user's time zone.
+    /// The start of the time off, in the user's time zone.
     pub start: String,
     pub end: String,
 }
 
-/// A request for cover.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A shift, a gap or time off, clipped to the requested range.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct AgendaEntry {
+    #[serde(rename = "type")]
+    pub kind: AgendaKind,
+    /// Null for a gap.
+    pub user: Option<Reference>,
+    /// Null for time off.
+    pub schedule: Option<Reference>,
+    pub start: String,
+    pub end: String,
+    /// The user who would be on call without the override or the time off.
+    pub instead_of: Option<Reference>,
+    /// The user who is on call instead. Only for `covered`.
+    pub covered_by: Option<Reference>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AgendaKind {
+    /// The user is on call by the rotation.
+    #[default]
+    Shift,
+    /// The user is on call by an override.
+    Override,
+    /// Someone else has taken the user's shift. Listed only with `user_ids[]`.
+    Covered,
+    TimeOff,
+    /// Nobody is on call. Listed only without `user_ids[]`.
+    Gap,
+}
+
+impl AgendaKind {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Shift => "shift",
+            Self::Override => "override",
+            Self::Covered => "covered",
+            Self::TimeOff => "time_off",
+            Self::Gap => "gap",
+        }
+    }
+
+    pub fn is_on_call(self) -> bool {
+        matches!(self, Self::Shift | Self::Override)
+    }
+}
+
+impl AgendaEntry {
+    /// How it differs from a regular shift: `override, for bob`.
+    pub fn remark(&self) -> Option<String> {
+        let instead_of = self.instead_of.as_ref().map(Reference::name);
+        match self.kind {
+            AgendaKind::Shift => instead_of.map(|name| format!("for {name}, who is on time off")),
+            AgendaKind::Override => {
+                Some(instead_of.map_or_else(|| "override".to_owned(), |name| format!("override, for {name}")))
+            }
+            AgendaKind::Covered => self.covered_by.as_ref().map(|user| format!("covered by {}", user.name())),
+            AgendaKind::TimeOff => Some("time off".to_owned()),
+            AgendaKind::Gap => Some("nobody is on call".to_owned()),
+        }
+    }
+}
+
+/// A request for someone else to cover a user's shifts.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Cover {
-    /// Its number.
+    /// The number of the cover request.
     pub id: String,
     pub schedule: Reference,
-    /// Whose shifts they are.
+    /// The user whose shifts need cover.
     pub user: Reference,
-    /// In the schedule's time zone.
+    /// The shifts that need cover, in the schedule's time zone.
     pub shifts: Vec<Period>,
     pub note: String,
     pub asked: Vec<Reference>,
-    /// `open`, `taken`, `withdrawn`, or `over`: the user has none of the shifts any more.
+    /// `open`, `taken`, `withdrawn` or `over`. A request is `over` when the user no longer has any of the
+    /// shifts.
     pub status: String,
     pub taken_by: Option<Reference>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct CoverCreate {
     pub schedule: ReferenceInput,
-    /// Default: the caller.
+    /// The user whose shifts need cover. Default: the caller.
     #[serde(default)]
     pub user: Option<ReferenceInput>,
-    /// The user's shifts within it are offered. Default: the present or next turn.
+    /// Requests cover for the user's shifts in this period. Default: the current or next shift.
     #[serde(default)]
     pub within: Option<Period>,
-    /// Default: the team, without those who are away.
+    /// The users to ask. Default: the schedule's users and the responders in its teams, except anyone on time
+    /// off.
     #[serde(default)]
     pub ask: Vec<ReferenceInput>,
     #[serde(default)]
     pub note: String,
 }
 
-/// What the next user of a schedule is told.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// The handoff summary for the next user on call in a schedule.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Handoff {
     pub schedule: Reference,
     pub note: Option<HandoffNote>,
-    /// The oldest 100.
+    /// The open incidents, oldest first, up to a maximum of 100.
     pub incidents: Vec<HandedIncident>,
     pub more: usize,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct HandoffNote {
-    /// Empty in a request removes it.
+    /// The text of the note. To remove the note, send an empty string.
     pub text: String,
     pub by: Reference,
     pub written_at: String,
     pub passed_on_at: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct HandoffNoteUpdate {
+    pub text: String,
+}
+
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct HandedIncident {
     pub incident: Reference,
-    /// `triggered`, `acknowledged`, `held`, or `snoozed until` and the time.
+    /// `triggered`, `acknowledged`, `held`, or `snoozed until` followed by a time.
     pub standing: String,
 }
 
-/// Changes who takes turns in a layer. The present turn stays with its user, unless that one goes.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// Changes the users in a layer's rotation. The user on call keeps the current shift unless they are removed.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct RotationUpdate {
-    /// Its name; needed if there are several.
+    /// The name of the layer. Required if the schedule has more than one.
     pub layer: Option<String>,
-    /// All users, in the order in which they follow each other.
+    /// All users of the layer, in the new rotation order.
     pub order: Vec<ReferenceInput>,
     pub add: Vec<ReferenceInput>,
     pub remove: Vec<ReferenceInput>,
+    /// When the change takes effect. Default: now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct OffboardingRequest {
-    /// Takes all duties that `successors` does not name, except layers and levels in which they are already.
+    /// The user who takes over every duty that is not listed in `successors`, except for layers and
+    /// escalation levels that already include this user.
     pub to: Option<ReferenceInput>,
-    /// By the id of a duty. Null leaves it to the others who have it.
+    /// The successor for each duty, keyed by duty ID. Null leaves the duty to the other users who share it.
     pub successors: BTreeMap<String, Option<ReferenceInput>>,
-    /// Whether `successors` is a plan that was seen: then a duty that it lacks is an error.
+    /// Set this if `successors` is a complete, reviewed plan. The request then fails if the user has a duty
+    /// that is not listed.
     pub complete: bool,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Offboarding {
     pub duties: Vec<Duty>,
-    /// Tokens, sessions, feeds and memberships, in words.
+    /// Descriptions of the tokens, sessions, feeds and team memberships that offboarding revokes.
     pub ends: Vec<String>,
+    /// Credentials that the user created for others or for automation. They keep working.
+    pub kept: Vec<String>,
     pub effect: Effect,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Duty {
-    /// Of the layer, override or level; an incident's number; or `last-resort`.
+    /// The ID of the layer, override or escalation level, the incident number, or `last-resort`.
     pub id: String,
     pub summary: String,
     pub successor: Option<Reference>,
-    /// What happens without a successor; null: one is needed.
+    /// What happens if no successor is chosen, or null if a successor is required.
     pub otherwise: Option<String>,
 }
 
 named! {
     Effect: "effect", "effects";
+    AgendaEntry: "shift", "shifts";
     Cover: "cover_request", "cover_requests";
     CoverCreate: "cover_request", "cover_requests";
     Handoff: "handoff", "handoffs";
     RotationUpdate: "rotation", "rotations";
     OffboardingRequest: "offboarding", "offboardings";
     Offboarding: "offboarding", "offboardings";
-    HandoffNote: "note", "notes";
+    HandoffNoteUpdate: "note", "notes";
     TimeAway: "absence", "absences";
     super::feed::Absence: "absence", "absences";
 }

@@ -1,62 +1,137 @@
 //! Status updates of an incident, and their subscribers.
 
+use std::fmt;
+
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct StatusUpdate {
     pub id: String,
     pub subject: Option<String>,
     pub message: String,
     pub created_at: String,
     pub sender: Reference,
+    /// A `pd` extension. Who the update was sent to. Omitted within an incident, and for updates from before 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recipients: Option<Recipients>,
+}
+
+/// The people and channels that messages were queued for. The incident's timeline records each delivery.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Recipients {
+    pub users: Vec<Recipient>,
+    /// Users without a contact method that this server can send to.
+    pub unreachable_users: Vec<Reference>,
+    /// The names of team channels.
+    pub team_channels: Vec<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Recipient {
+    pub user: Reference,
+    pub destinations: Vec<Destination>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Destination {
+    /// The channel's display name, such as `email` or `SMS`.
+    pub channel: String,
+    /// The email address or phone number, masked if the caller may not see it. Null for other channels.
+    pub address: Option<String>,
+}
+
+impl fmt::Display for Destination {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.address {
+            Some(address) => write!(f, "{} {address}", self.channel),
+            None => f.write_str(&self.channel),
+        }
+    }
+}
+
+impl fmt::Display for Recipient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let destinations: Vec<_> = self.destinations.iter().map(Destination::to_string).collect();
+        write!(f, "{} ({})", self.user.name(), destinations.join(", "))
+    }
+}
+
+impl Recipients {
+    pub fn is_empty(&self) -> bool {
+        self.users.is_empty() && self.team_channels.is_empty()
+    }
+
+    /// Keeps the team channels, and the users whose ID is wanted.
+    #[must_use]
+    pub fn only(mut self, is_wanted: impl Fn(&str) -> bool) -> Self {
+        self.users.retain(|recipient| is_wanted(&recipient.user.id));
+        self.unreachable_users.retain(|user| is_wanted(&user.id));
+        self
+    }
+
+    /// `channel ops, Ann (email ann@example.org) and 3 more`, naming at most `max`.
+    pub fn describe(&self, max: usize) -> String {
+        let channels = self.team_channels.iter().map(|name| format!("channel {name}"));
+        let all: Vec<_> = channels.chain(self.users.iter().map(Recipient::to_string)).collect();
+        match all.split_at_checked(max) {
+            Some((named, rest)) if !rest.is_empty() => {
+                format!("{} and {} more", named.join(", "), rest.len())
+            }
+            _ => all.join(", "),
+        }
+    }
 }
 
 named! { StatusUpdate: "status_update", "status_updates"; }
 
-/// `html_message` is ignored, since mails have their own layout.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+/// A request to post a status update. `html_message` is ignored, because `pd` uses its own email layout.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct StatusUpdateCreate {
     pub message: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Subscriber {
     pub subscriber_id: String,
-    /// `user`.
+    /// Always `user`.
     pub subscriber_type: String,
-    /// An addition of `pd`: the user's name.
+    /// The user's name. A `pd` extension.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
 }
 
 named! { Subscriber: "subscriber", "subscribers"; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Subscribers {
     pub subscribers: Vec<Subscriber>,
 }
 
-/// The result of one subscription.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// The result of adding one subscriber.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Subscription {
     pub subscriber_id: String,
     pub subscriber_type: String,
     pub subscribable_id: String,
-    /// `incident`.
+    /// Always `incident`.
     pub subscribable_type: String,
-    /// `success`.
+    /// Always `success`.
     pub result: String,
 }
 
 named! { Subscription: "subscription", "subscriptions"; }
 
 /// The result of removing subscriptions.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Unsubscribed {
     pub deleted_count: usize,
     pub unauthorized_count: usize,

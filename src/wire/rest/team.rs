@@ -1,12 +1,14 @@
 //! Teams and their members.
 
 use pd_base::fields::present;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
-use super::reference::{Reference, headed};
+use super::reference::{Reference, ReferenceInput, headed};
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A team of users, which can own schedules and escalation policies.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Team {
     #[serde(flatten)]
@@ -15,7 +17,7 @@ pub struct Team {
     pub description: Option<String>,
     pub parent: Option<Reference>,
     pub default_role: String,
-    /// An addition of `pd`: so long before each shift, its user gets a test page.
+    /// How many minutes before each shift the incoming user receives a test page. A `pd` extension.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub test_before_shift_in_minutes: Option<u64>,
 }
@@ -23,8 +25,17 @@ pub struct Team {
 named! { Kind::Team: Team, TeamUpdate; }
 headed!(Team);
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct TeamUpdate {
+    /// If present, the request replaces the whole object, so an omitted `parent` is removed instead of kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// Null removes the parent. A team inherits nothing from its parent.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub parent: Option<Option<ReferenceInput>>,
+    /// Only `manager` is accepted, because private teams are not supported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_role: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
@@ -33,7 +44,7 @@ pub struct TeamUpdate {
     pub test_before_shift_in_minutes: Option<Option<u64>>,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Member {
     pub user: Reference,
     /// `manager`, `responder` or `observer`.
@@ -43,7 +54,7 @@ pub struct Member {
 named! { Member: "member", "members"; }
 
 /// The body of `PUT /teams/{id}/users/{user_id}`.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Membership {
     pub role: Option<String>,

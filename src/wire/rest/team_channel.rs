@@ -1,33 +1,41 @@
 //! Team channels, an addition of `pd`: where levels of escalation policies post.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::contact_method::ContactHealth;
 use super::envelope::named;
-use super::reference::Reference;
+use super::reference::{Reference, ReferenceInput};
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A shared destination, such as a Slack channel, that escalation levels can post to. A `pd` extension.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct TeamChannel {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
-    /// `slack`, `email`, …
+    /// The channel type, such as `slack` or `email`.
     pub channel: String,
     pub address: String,
-    /// Those that post there.
+    /// The escalation policies that post to this channel.
     pub escalation_policies: Vec<Reference>,
+    /// The schedules whose handoffs are announced here.
+    pub handoffs: Vec<Reference>,
     #[serde(flatten)]
     pub health: ContactHealth,
 }
 
 named! { Kind::TeamChannel: TeamChannel, TeamChannelUpdate; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct TeamChannelUpdate {
     pub name: Option<String>,
     pub channel: Option<String>,
     pub address: Option<String>,
     /// The access token of an ntfy topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
+    /// The schedules whose handoffs are announced here. Unchanged if omitted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub handoffs: Option<Vec<ReferenceInput>>,
 }

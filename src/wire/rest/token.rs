@@ -1,5 +1,6 @@
 //! An addition of `pd`: API tokens.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
@@ -7,33 +8,41 @@ use super::reference::{Reference, ReferenceInput, headed};
 use super::user::Role;
 use crate::tolerant::OrUnknown;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum Scope {
     Full,
     Read,
-    /// Read, with the texts of senders marked: for AI agents.
+    /// Read-only access for AI agents. Untrusted text, such as text from alert sources, is labeled in
+    /// responses.
     Agent,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// An API token. A `pd` extension.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Token {
     #[serde(flatten)]
     pub head: Reference,
     pub label: String,
-    /// Whom it acts as; null: the account.
+    /// The user that the token acts as, or null for an account token.
     pub user: Option<Reference>,
     pub scope: OrUnknown<Scope>,
-    /// Limits its rights in addition to its user's role; null: only its scope does.
+    /// A role that limits the token's permissions, in addition to its user's role. If null, only the scope
+    /// further limits the token.
     pub role: Option<OrUnknown<Role>>,
     pub created_at: String,
-    /// Null: never.
+    /// When the token expires, or null if it never expires.
     pub expires_at: Option<String>,
-    /// Null: never, or not since the release that began to record it.
+    /// When the token was last used. Null if it has never been used, or not since `pd` began recording token
+    /// use.
     pub last_used_at: Option<String>,
-    /// The secret; only in the response that creates the token.
+    /// The user who created the token. Omitted if it was created with an account token, directly on the
+    /// server, or before version 0.4.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub created_by: Option<Reference>,
+    /// The secret token value. Returned only when the token is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
 }
@@ -41,7 +50,7 @@ pub struct Token {
 named! { Kind::Token: Token, TokenCreate; }
 headed!(Token);
 
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct TokenCreate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
@@ -50,7 +59,8 @@ pub struct TokenCreate {
     /// Default: `full`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scope: Option<Scope>,
-    /// Default: `owner`, which does not limit the user's rights.
+    /// Limits the token's permissions. Default: the role of the token that makes the request, or `owner` (no
+    /// additional limit) if that token has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<Role>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,29 +1,31 @@
 //! The caller's last action, and its undo; additions of `pd`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::Reference;
 use super::schedule::Override;
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LastAction {
-    /// `acknowledge`, `assign`, `escalate`, `snooze`, `merge`, `create_override`, `delete_override`, `swap`; or one that
-    /// cannot be undone: `open`, `unacknowledge`, `resolve`, `change`, `change_shifts`.
+    /// The actions that can be undone are `acknowledge`, `assign`, `escalate`, `snooze`, `merge`,
+    /// `create_override`, `delete_override` and `swap`. The others are `open`, `unacknowledge`, `resolve`,
+    /// `change` and `change_shifts`.
     pub action: String,
     pub at: String,
-    /// Until when it can be undone; null: it cannot.
+    /// The deadline for undoing the action, or null if it cannot be undone.
     pub undoable_until: Option<String>,
-    /// Incidents for which it can be undone.
+    /// The incidents for which the action can be undone.
     pub incidents: Vec<Reference>,
-    /// The override that was created, or as it was before it was deleted; of a swap, the first.
+    /// The override that was created or deleted. For a swap, this is the first override.
     #[serde(rename = "override", skip_serializing_if = "Option::is_none")]
     pub cover: Option<ScheduleOverride>,
 }
 
 named! { LastAction: "last_action", "last_actions"; }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Undo {
     pub action: String,
     /// When the action took place.
@@ -40,7 +42,7 @@ pub struct Undo {
 named! { Undo: "undo", "undos"; }
 
 /// An override and its schedule.
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ScheduleOverride {
     #[serde(flatten)]
@@ -49,8 +51,20 @@ pub struct ScheduleOverride {
 }
 
 /// Why an incident was left unchanged.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct NotUndone {
     pub incident: Reference,
     pub reason: String,
+}
+
+/// An undoable action as a noun, for "undid the … of #12".
+pub fn action_noun(action: &str) -> String {
+    match action {
+        "acknowledge" => "acknowledgment".to_owned(),
+        "assign" => "assignment".to_owned(),
+        "escalate" => "escalation".to_owned(),
+        "create_override" => "override".to_owned(),
+        "delete_override" => "override deletion".to_owned(),
+        other => other.replace('_', " "),
+    }
 }

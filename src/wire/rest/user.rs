@@ -1,7 +1,9 @@
 //! Users.
 
 use pd_base::fields::present;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use strum::VariantArray;
 
 use super::contact_method::ContactMethod;
@@ -10,7 +12,9 @@ use super::notification_rule::{HandoffRule, NotificationRule, StatusRule};
 use super::reference::{Linked, Reference, headed};
 use crate::tolerant::OrUnknown;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, VariantArray, strum::IntoStaticStr)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, VariantArray, strum::IntoStaticStr, JsonSchema,
+)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
 pub enum Role {
@@ -24,7 +28,8 @@ pub enum Role {
     RestrictedAccess,
 }
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+/// A user.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct User {
     #[serde(flatten)]
@@ -43,9 +48,10 @@ pub struct User {
     pub teams: Vec<Reference>,
     pub contact_methods: Vec<Linked<ContactMethod>>,
     pub notification_rules: Vec<Linked<NotificationRule>>,
-    /// Additions of `pd`, with `include[]=notification_rules`.
+    /// Present only with `include[]=notification_rules`. Embedding these rules is a `pd` extension.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub oncall_handoff_notification_rules: Vec<HandoffRule>,
+    /// Present only with `include[]=notification_rules`. A `pd` extension.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub status_change_notification_rules: Vec<StatusRule>,
     pub coordinated_incidents: Vec<Reference>,
@@ -54,7 +60,7 @@ pub struct User {
 named! { Kind::User: User, UserUpdate; }
 headed!(User);
 
-#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct UserUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
@@ -70,16 +76,22 @@ pub struct UserUpdate {
     pub job_title: Option<Option<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub description: Option<Option<String>>,
+    /// Must be empty for a new user, and ignored in an update. Contact methods have their own endpoints.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contact_methods: Option<Vec<Value>>,
+    /// Must be empty for a new user, and ignored in an update. Notification rules have their own endpoints.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notification_rules: Option<Vec<Value>>,
 }
 
-/// An addition of `pd`: who is paged when an escalation reaches nobody else.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+/// The user who is paged when an escalation reaches nobody else. A `pd` extension.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct LastResort {
     pub user: Reference,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct LastResortUpdate {
     pub user: super::reference::ReferenceInput,
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use jiff::civil::{Date, DateTime, Time};
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
+use pd_domain::schedule::calendar_filter::{EventLength, ShowAs};
 use pd_domain::schedule::{Span, TIME_MAX, TIME_MIN};
 
 use super::lines::{Component, Property};
@@ -63,9 +64,7 @@ pub(super) enum BusyStatus {
 
 impl BusyStatus {
     pub(super) fn of(event: &Component<'_>) -> Self {
-        let own = event.value("X-MICROSOFT-CDO-BUSYSTATUS");
-        let own = if own.is_empty() { event.value("X-MICROSOFT-CDO-INTENDEDSTATUS") } else { own };
-        match own.to_ascii_uppercase().as_str() {
+        match outlook_status(event).to_ascii_uppercase().as_str() {
             "BUSY" | "OOF" | "TENTATIVE" => Self::Busy,
             "WORKINGELSEWHERE" => Self::Elsewhere,
             "FREE" => Self::Free,
@@ -153,6 +152,32 @@ pub(super) fn read(
     around: &FileContext<'_>,
     work: &mut WorkBudget,
 ) -> Result<Vec<TimeOff>, SkipReason> {
+    let offs = upcoming_times(event, names, around, work)?;
+    let whole_day = event_length(event, names, around.home).1;
+    free_reason(event, whole_day, around).map_or(Ok(offs), |why| Err(SkipReason::Irrelevant(why.to_owned())))
+}
+
+/// Roughly how long the event is, and whether it is an all-day event.
+pub(super) fn event_length(event: &Component<'_>, names: ZoneNames<'_>, home: &Zone) -> (EventLength, bool) {
+    let Some(Ok(mut start)) = event.property("DTSTART").map(|start| names.moment(start)) else {
+        return (EventLength::Unknown, false);
+    };
+    let length = match length(event, names, &mut start, home) {
+        // Google publishes a day out of office as a time range, which is an hour short when the clocks change.
+        Ok(length) if length.days > 0 || length.rest >= Duration::from_hours(23) => EventLength::Days,
+        Ok(_) => EventLength::Hours,
+        Err(_) => EventLength::Unknown,
+    };
+    (length, matches!(start.clock, MomentZone::Day))
+}
+
+/// The event's occurrences that are not over, whatever its status. There is at least one.
+pub(super) fn upcoming_times(
+    event: &Component<'_>,
+    names: ZoneNames<'_>,
+    around: &FileContext<'_>,
+    work: &mut WorkBudget,
+) -> Result<Vec<TimeOff>, SkipReason> {
     let start = event.property("DTSTART").ok_or_else(|| "has no DTSTART".to_owned())?;
     let mut start = names.moment(start)?;
     let length = match length(event, names, &mut start, around.home) {
@@ -166,7 +191,8 @@ pub(super) fn read(
     };
     let offs = if let Some(which) = event.property("RECURRENCE-ID") {
         if is_range(which) {
-            let words = "changes all occurrences from one on (RANGE), which is not supported: they are read unchanged";
+            let words = "modifies this and all future occurrences (RANGE), which is not supported; they \
+             are imported unchanged";
             return Err(SkipReason::Unreadable(words.to_owned()));
         }
         vec![length.off(&start)]
@@ -181,7 +207,7 @@ pub(super) fn read(
     if offs.iter().any(|off| off.span(around.home).is_empty()) {
         return Err(SkipReason::Unreadable("is not between the years 1970 and 2200".to_owned()));
     }
-    free_reason(event, &start, around).map_or(Ok(offs), |why| Err(SkipReason::Irrelevant(why.to_owned())))
+    Ok(offs)
 }
 
 /// Whether a changed occurrence also stands for all later ones.
@@ -190,18 +216,37 @@ pub(super) fn is_range(which: &Property<'_>) -> bool {
 }
 
 /// Why this event is no absence although it has a time.
-fn free_reason(event: &Component<'_>, start: &Moment, around: &FileContext<'_>) -> Option<&'static str> {
-    let called_off = (event.value("UID"), event.value("DTSTART"));
-    if is_cancelled(event) || around.cancelled.contains(&called_off) {
-        return Some("is cancelled");
+fn free_reason(event: &Component<'_>, whole_day: bool, around: &FileContext<'_>) -> Option<&'static str> {
+    if is_called_off(event, around) {
+        return Some("is canceled");
     }
-    let whole_day = matches!(start.clock, MomentZone::Day);
+    match show_as(event, whole_day, around) {
+        ShowAs::WorkingElsewhere => Some("is marked as working elsewhere"),
+        ShowAs::Free => Some("is marked as free"),
+        ShowAs::Unspecified | ShowAs::Busy | ShowAs::OutOfOffice => None,
+    }
+}
+
+/// The availability that the author chose. Programs mark all-day events as free by default, which means nothing.
+pub(super) fn show_as(event: &Component<'_>, whole_day: bool, around: &FileContext<'_>) -> ShowAs {
     match BusyStatus::of(event) {
-        BusyStatus::Elsewhere => Some("is marked as working elsewhere"),
-        BusyStatus::Free if !whole_day || around.free_is_chosen => Some("is marked as free"),
-        BusyStatus::Transparent if !whole_day => Some("is marked as free"),
-        BusyStatus::Busy | BusyStatus::Free | BusyStatus::Transparent | BusyStatus::None => None,
+        BusyStatus::Elsewhere => ShowAs::WorkingElsewhere,
+        BusyStatus::Free if !whole_day || around.free_is_chosen => ShowAs::Free,
+        BusyStatus::Transparent if !whole_day => ShowAs::Free,
+        BusyStatus::Busy if outlook_status(event).eq_ignore_ascii_case("OOF") => ShowAs::OutOfOffice,
+        BusyStatus::Busy => ShowAs::Busy,
+        BusyStatus::Free | BusyStatus::Transparent | BusyStatus::None => ShowAs::Unspecified,
     }
+}
+
+pub(super) fn outlook_status<'a>(event: &Component<'a>) -> &'a str {
+    let own = event.value("X-MICROSOFT-CDO-BUSYSTATUS");
+    if own.is_empty() { event.value("X-MICROSOFT-CDO-INTENDEDSTATUS") } else { own }
+}
+
+/// Whether the event is canceled, by its own status or by a later message.
+pub(super) fn is_called_off(event: &Component<'_>, around: &FileContext<'_>) -> bool {
+    is_cancelled(event) || around.cancelled.contains(&(event.value("UID"), event.value("DTSTART")))
 }
 
 pub(super) fn is_cancelled(event: &Component<'_>) -> bool {
@@ -218,7 +263,7 @@ fn length(
 ) -> Result<Length, SkipReason> {
     let end = event.property("DTEND").map(|end| names.moment(end)).transpose()?;
     let duration = event.property("DURATION").map(|text| {
-        let wrong = || format!("has a DURATION that cannot be read: {}", text.value);
+        let wrong = || format!("has an invalid DURATION: {}", text.value);
         times::duration(text.value).map(|(days, rest)| Length { days, rest }).ok_or_else(wrong)
     });
     if let Some(day) = whole_day(event, start, end.as_ref(), home) {
@@ -257,7 +302,7 @@ fn length(
         (None, None) => Length { days: 0, rest: Duration::ZERO },
     };
     if length.days == 0 && length.rest.is_zero() {
-        return Err(SkipReason::Irrelevant("has no duration, so it is no absence".to_owned()));
+        return Err(SkipReason::Irrelevant("has no duration, so it does not count as time off".to_owned()));
     }
     Ok(length)
 }
@@ -316,8 +361,7 @@ fn occurrences(
         for rule in event.all(property) {
             let rule = Rule::read(rule.value)?;
             let end = rule.until.as_deref().map(|text| {
-                times::parse_until(text, local)
-                    .ok_or_else(|| format!("has an UNTIL that cannot be read: {text}"))
+                times::parse_until(text, local).ok_or_else(|| format!("has an invalid UNTIL: {text}"))
             });
             let end = end.transpose()?.unwrap_or(DateTime::MAX);
             ended |= end < start.at;
@@ -349,12 +393,12 @@ fn occurrences(
     }
     if offs.is_empty() && recurs {
         if ended {
-            return Err(SkipReason::Irrelevant("ended before it began".to_owned()));
+            return Err(SkipReason::Irrelevant("stops recurring before its start date".to_owned()));
         }
         if start.instant(home) >= around.until {
             let day = start.at.date();
             return Err(SkipReason::Irrelevant(format!(
-                "recurs only from {day} on: import the calendar again in the two years before"
+                "does not start recurring until {day}; import the calendar again within two years of that date"
             )));
         }
         if endless {

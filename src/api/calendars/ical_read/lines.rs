@@ -2,6 +2,9 @@
 //!
 //! Invalid lines and components that nobody needs are skipped, so that one odd line does not spoil the rest.
 
+/// Lines of one component that are kept. Each takes 48 bytes or more, however short it is in the file.
+pub(super) const LINES_MAX: usize = 20_000;
+
 /// `NAME;PARAMETER=VALUE:VALUE`
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Property<'a> {
@@ -73,11 +76,13 @@ pub(super) struct Component<'a> {
     pub(super) properties: Vec<Property<'a>>,
     /// Nested components; theirs are left out.
     pub(super) parts: Vec<Component<'a>>,
+    /// Including those of nested components, and those beyond [`LINES_MAX`].
+    pub(super) lines: usize,
 }
 
 impl<'a> Component<'a> {
     fn new(name: &'a str, of: CalendarInfo<'a>) -> Self {
-        Self { name, calendar: of, properties: Vec::new(), parts: Vec::new() }
+        Self { name, calendar: of, properties: Vec::new(), parts: Vec::new(), lines: 0 }
     }
 
     pub(super) fn is(&self, name: &str) -> bool {
@@ -108,6 +113,10 @@ pub(super) struct CalendarInfo<'a> {
     pub(super) method: &'a str,
     /// The zone of times without one.
     pub(super) zone: &'a str,
+    /// `X-WR-CALNAME`
+    pub(super) name: &'a str,
+    /// `PRODID`
+    pub(super) product: &'a str,
 }
 
 /// Iterates over the components of all calendars in a text.
@@ -140,7 +149,7 @@ impl<'a> Components<'a> {
             // An event within an event: the end of the first is missing.
             Some(open) if !open.is(name) => {
                 self.depth += 1;
-                if self.depth == 1 {
+                if self.depth == 1 && open.lines <= LINES_MAX {
                     open.parts.push(Component::new(name, self.head));
                 }
                 None
@@ -165,11 +174,14 @@ impl<'a> Components<'a> {
 
     fn property(&mut self, property: Property<'a>) {
         match (&mut self.open, self.depth) {
+            (Some(open), _) if open.lines > LINES_MAX => {}
             (Some(open), 0) => open.properties.push(property),
             (Some(open), 1) => open.parts.last_mut().into_iter().for_each(|it| it.properties.push(property)),
             (Some(_), _) => {}
             (None, _) if property.is("METHOD") => self.head.method = property.value,
             (None, _) if property.is("X-WR-TIMEZONE") => self.head.zone = property.value,
+            (None, _) if property.is("X-WR-CALNAME") => self.head.name = property.value,
+            (None, _) if property.is("PRODID") => self.head.product = property.value,
             (None, _) => {}
         }
     }
@@ -181,6 +193,9 @@ impl<'a> Iterator for Components<'a> {
     fn next(&mut self) -> Option<Component<'a>> {
         while let Some(line) = self.lines.next() {
             let Some(property) = Property::read(line) else { continue };
+            if let Some(open) = &mut self.open {
+                open.lines += 1;
+            }
             let ended = if property.is("BEGIN") {
                 self.begin(property.value)
             } else if property.is("END") {

@@ -1,10 +1,12 @@
 //! Reads absences from iCalendar files (RFC 5545) of Outlook, Exchange, Google, Apple, Thunderbird and sites of public
-//! holidays: when each event begins and ends, and nothing else of it. Recurring events are read as far ahead as
+//! holidays: when each event begins and ends, and what filters need to know about it. Recurring events are read as far ahead as
 //! schedules are checked. Events that cannot be used are skipped and reported.
 
+mod content;
 mod event;
 mod lines;
 mod rule;
+pub(crate) mod shifts;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -17,8 +19,9 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::schedule::Span;
 
+pub(crate) use self::content::content;
 use self::event::{BusyStatus, FileContext, SkipReason, TimeOff};
-use self::lines::{Component, Components};
+use self::lines::{Component, Components, LINES_MAX};
 use self::rule::WorkBudget;
 use self::times::ZoneNames;
 use self::zones::Zones;
@@ -31,7 +34,9 @@ pub(crate) const WORK: WorkBudget = WorkBudget(2_000_000);
 /// Absences of all events; the number that is stored has its own limit.
 const OFFS_MAX: usize = 50_000;
 /// Maximum number of skipped events that are named.
-const SKIPPED_MAX: usize = 100;
+pub(crate) const SKIPPED_MAX: usize = 100;
+/// Concatenated exports repeat their time zones for every event.
+const ZONES_MAX: usize = 20_000;
 const NAME_MAX: usize = 80;
 const REASON_MAX: usize = 200;
 
@@ -45,6 +50,28 @@ pub(crate) struct FileAbsences {
     pub(crate) skipped: Vec<(String, String)>,
     /// Number of further skipped events.
     pub(crate) more_skipped: usize,
+    /// Whether the file ends in the middle of a calendar.
+    pub(crate) is_truncated: bool,
+    /// The events that are not over. Only [`read_selected`] fills this.
+    pub(crate) events: Vec<FileEvent>,
+}
+
+#[derive(Debug)]
+pub(crate) struct FileEvent {
+    /// Its position among all events of the file, as in [`content`].
+    pub(crate) index: usize,
+    pub(crate) title: String,
+    /// Why it has no usable times, worded to follow the title.
+    pub(crate) problem: Option<String>,
+    /// At most two, for an event that is not selected.
+    occurrences: Vec<TimeOff>,
+}
+
+impl FileEvent {
+    /// The occurrences for a user in this zone.
+    pub(crate) fn spans(&self, zone: &Zone) -> impl Iterator<Item = Span> {
+        self.occurrences.iter().map(|off| off.span(zone)).filter(|span| !span.is_empty())
+    }
 }
 
 impl FileAbsences {
@@ -79,11 +106,32 @@ pub(crate) fn read_within(
     now: Timestamp,
     work: &mut WorkBudget,
 ) -> Result<FileAbsences, String> {
+    read_events(text, home, now, work, None)
+}
+
+/// Like [`read`], but the caller decides which events of [`content`] are absences.
+pub(crate) fn read_selected(
+    text: &str,
+    home: &Zone,
+    now: Timestamp,
+    selected: &[bool],
+) -> Result<FileAbsences, String> {
+    let mut work = WORK;
+    read_events(text, home, now, &mut work, Some(selected))
+}
+
+fn read_events(
+    text: &str,
+    home: &Zone,
+    now: Timestamp,
+    work: &mut WorkBudget,
+    selected: Option<&[bool]>,
+) -> Result<FileAbsences, String> {
     let text = lines::unfolded(text);
-    let mut zones = Zones::default();
-    for zone in Components::of(&text).filter(|it| it.is("VTIMEZONE")) {
-        zones.add(&zone, now, work);
-    }
+    let zones = defined_zones(&text, now, work);
+    // Recurring meetings must not use up the budget for time off.
+    let mut unselected_work = WORK;
+    let mut indexes = 0..;
     let around = file_context(&text, &zones, home, now);
     let mut found = FileAbsences::default();
     let mut understood = false;
@@ -98,14 +146,35 @@ pub(crate) fn read_within(
         calendars = calendars.max(1);
         let default = zones.find(event.calendar.number, event.calendar.zone);
         let names = ZoneNames { zones: &zones, calendar: event.calendar.number, default: default.as_ref() };
-        let read = if found.times_off.len() < OFFS_MAX {
-            event::read(&event, names, &around, work)
-        } else {
-            Err(SkipReason::Unreadable(format!("comes after {OFFS_MAX} others, and no more are read")))
+        let index = indexes.next().unwrap_or(usize::MAX);
+        let is_selected = selected.map_or(Some(true), |selected| selected.get(index).copied());
+        let read = match is_selected {
+            _ if event.lines > LINES_MAX => {
+                Err(SkipReason::Unreadable(format!("has more than {LINES_MAX} lines")))
+            }
+            Some(false) => event::upcoming_times(&event, names, &around, &mut unselected_work)
+                .map(|offs| offs.iter().take(2).copied().collect()),
+            Some(true) if found.times_off.len() >= OFFS_MAX => {
+                Err(SkipReason::Unreadable(format!("exceeds the limit of {OFFS_MAX} events")))
+            }
+            Some(true) if selected.is_some() => event::upcoming_times(&event, names, &around, work),
+            Some(true) => event::read(&event, names, &around, work),
+            None => return Err(format!("the file has more than {} events", content::EVENTS_MAX)),
         };
+        if selected.is_some() && read != Err(SkipReason::Past) {
+            let (occurrences, problem) = match &read {
+                Ok(offs) => (offs.clone(), None),
+                Err(SkipReason::Irrelevant(why) | SkipReason::Unreadable(why)) => {
+                    (Vec::new(), Some(why.chars().take(REASON_MAX).collect()))
+                }
+                Err(SkipReason::Past) => (Vec::new(), None),
+            };
+            found.events.push(FileEvent { index, title: name(&event), problem, occurrences });
+        }
         understood |= !matches!(read, Err(SkipReason::Unreadable(_)));
         match read {
-            Ok(offs) => found.times_off.extend(offs),
+            Ok(offs) if is_selected == Some(true) => found.times_off.extend(offs),
+            Ok(_) => {}
             Err(SkipReason::Past) => found.past += 1,
             Err(SkipReason::Irrelevant(why)) => found.skip(name(&event), why),
             Err(SkipReason::Unreadable(why)) => {
@@ -120,15 +189,24 @@ pub(crate) fn read_within(
         return Err(no_calendar(&text));
     }
     if let Some((name, why)) = unread.filter(|_| !understood) {
-        return Err(format!("no event in it can be read: the event `{name}` {why}"));
+        return Err(format!("no readable events: event `{name}` {why}"));
     }
-    if all.cut_off {
+    found.is_truncated = all.cut_off;
+    if found.is_truncated {
         found.skip(
             "the end of the file".to_owned(),
-            "is missing: events may be lost, so fetch it again".to_owned(),
+            "is missing: events may be incomplete, so download the file again".to_owned(),
         );
     }
     Ok(found)
+}
+
+fn defined_zones(text: &str, now: Timestamp, work: &mut WorkBudget) -> Zones {
+    let mut zones = Zones::default();
+    for zone in Components::of(text).filter(|component| component.is("VTIMEZONE")).take(ZONES_MAX) {
+        zones.add(&zone, now, work);
+    }
+    zones
 }
 
 /// Collects what must be known of all events before one is read.
@@ -168,17 +246,17 @@ fn name(event: &Component<'_>) -> String {
     let summary = event.value("SUMMARY").replace("\\n", " ").replace("\\N", " ").replace('\\', "");
     let named = if summary.trim().is_empty() { event.value("DTSTART") } else { summary.trim() };
     let named: String = named.chars().filter(|c| !c.is_control()).take(NAME_MAX).collect();
-    if named.is_empty() { "without a name".to_owned() } else { named }
+    if named.is_empty() { "(untitled)".to_owned() } else { named }
 }
 
 fn no_calendar(text: &str) -> String {
     let head = text.trim_start().get(..200).unwrap_or(text).to_ascii_lowercase();
     let what = if text.is_empty() {
-        ": it is empty"
+        ": the file is empty"
     } else if head.contains("<!doctype html") || head.contains("<html") {
-        ": it is a web page. Save what its link to the calendar leads to; that often ends in .ics"
+        ": this is a web page; download the calendar it links to, which usually ends in .ics"
     } else {
         ""
     };
-    format!("it is not an iCalendar file{what}")
+    format!("not an iCalendar file{what}")
 }

@@ -18,7 +18,7 @@ pub(crate) struct WorkBudget(pub(super) u32);
 
 impl WorkBudget {
     fn spend(&mut self) -> Result<(), String> {
-        self.0 = self.0.checked_sub(1).ok_or("recurs too often to be read")?;
+        self.0 = self.0.checked_sub(1).ok_or("recurs too often to import")?;
         Ok(())
     }
 }
@@ -56,7 +56,7 @@ impl Rule {
     /// # Errors
     /// What is wrong with it, as text that follows the event's name.
     pub(super) fn read(text: &str) -> Result<Self, String> {
-        let wrong = || format!("has a rule that cannot be read: {text}");
+        let wrong = || format!("has an invalid recurrence rule: {text}");
         let mut every = None;
         let mut rule = Self {
             frequency: Frequency::Day,
@@ -104,7 +104,7 @@ impl Rule {
                 "BYSECOND" => rule.seconds = numbers(&value, 0, 59).ok_or_else(wrong)?,
                 "BYSETPOS" => rule.positions = signed(&value, 9_999).ok_or_else(wrong)?,
                 "RSCALE" if value != "GREGORIAN" => {
-                    return Err(format!("recurs by the calendar {value}, which is not read"));
+                    return Err(format!("recurs on the unsupported {value} calendar"));
                 }
                 // Extensions of a program.
                 _ => {}

@@ -20,7 +20,7 @@ fn told(lines: &str) -> Vec<String> {
     let berlin = Zone::named("Europe/Berlin").unwrap();
     let found = match read(&calendar(lines), &berlin, NOW) {
         Ok(found) => found,
-        Err(error) => return vec![error.replace("no event in it can be read: the event `x`", "x")],
+        Err(error) => return vec![error.replace("no readable events: event `x`", "x")],
     };
     let local = |at| berlin.civil(at).strftime("%Y-%m-%d %H:%M").to_string();
     let mut told: Vec<_> = found
@@ -176,7 +176,7 @@ fn what_recurs_is_read_for_two_years() {
             "2026-05-01 12:00 to 2026-05-01 14:00",
             "2026-06-01 14:00 to 2026-06-01 14:30",
             "2026-06-02 14:00 to 2026-06-02 14:45",
-            "b is cancelled",
+            "b is canceled",
         ]
     );
     for (lines, expected) in [
@@ -198,10 +198,15 @@ fn what_recurs_is_read_for_two_years() {
             "DTSTART:19500904\nRRULE:FREQ=YEARLY;BYMONTH=9;BYDAY=1MO",
             &["2026-09-07 00:00 to 2026-09-08 00:00", "2027-09-06 00:00 to 2027-09-07 00:00"],
         ),
-        ("DTSTART:20091127\nDTEND:20091128\nRRULE:FREQ=YEARLY;UNTIL=20091106", &["x ended before it began"]),
+        (
+            "DTSTART:20091127\nDTEND:20091128\nRRULE:FREQ=YEARLY;UNTIL=20091106",
+            &["x stops recurring before its start date"],
+        ),
         (
             "DTSTART:20310706\nRRULE:FREQ=YEARLY",
-            &["x recurs only from 2031-07-06 on: import the calendar again in the two years before"],
+            &[
+                "x does not start recurring until 2031-07-06; import the calendar again within two years of that date",
+            ],
         ),
         ("DTSTART:20240301\nRRULE:FREQ=YEARLY;INTERVAL=5", &["x does not recur in the next two years"]),
         ("DTSTART:20100101\nRRULE:FREQ=WEEKLY;UNTIL=20120101", &[]),
@@ -217,7 +222,7 @@ fn what_recurs_is_read_for_two_years() {
 fn what_is_no_time_off_is_left_out_and_named() {
     let away = "DTSTART:20270501T090000\nDTEND:20270501T170000";
     for (lines, expected) in [
-        (format!("{away}\nSTATUS:CANCELLED"), "x is cancelled"),
+        (format!("{away}\nSTATUS:CANCELLED"), "x is canceled"),
         (format!("{away}\nTRANSP:TRANSPARENT"), "x is marked as free"),
         (format!("{away}\nX-MICROSOFT-CDO-BUSYSTATUS:FREE"), "x is marked as free"),
         (format!("{away}\nX-MICROSOFT-CDO-BUSYSTATUS:WORKINGELSEWHERE"), "x is marked as working elsewhere"),
@@ -225,7 +230,7 @@ fn what_is_no_time_off_is_left_out_and_named() {
             format!("{away}\nTRANSP:TRANSPARENT\nX-MICROSOFT-CDO-BUSYSTATUS:OOF"),
             "2027-05-01 09:00 to 2027-05-01 17:00",
         ),
-        ("DTSTART:20270412T023100Z".to_owned(), "x has no duration, so it is no absence"),
+        ("DTSTART:20270412T023100Z".to_owned(), "x has no duration, so it does not count as time off"),
         // Of whole days most programs say `free`, of holidays too.
         ("DTSTART:20270501\nTRANSP:TRANSPARENT".to_owned(), "2027-05-01 00:00 to 2027-05-02 00:00"),
         (
@@ -252,18 +257,18 @@ fn one_event_that_cannot_be_read_spoils_no_other() {
     let good = "BEGIN:VEVENT\nDTSTART:20270501\nEND:VEVENT";
     for (lines, expected) in [
         ("SUMMARY:x", "has no DTSTART"),
-        ("DTSTART:soon", "has a DTSTART that cannot be read: soon"),
-        ("DTSTART;TZID=Mars:20270105T090000\nDURATION:PT1H", "is in the time zone `Mars`, which neither"),
+        ("DTSTART:soon", "has an invalid DTSTART: soon"),
+        ("DTSTART;TZID=Mars:20270105T090000\nDURATION:PT1H", "uses time zone `Mars`, which is not defined"),
         ("DTSTART:20270105T090000Z\nDTEND:20270104T090000Z", "ends before it begins"),
-        ("DTSTART:20270105T090000Z\nDURATION:long", "has a DURATION that cannot be read: long"),
-        ("DTSTART:20270105\nRRULE:FREQ=NOW", "has a rule that cannot be read: FREQ=NOW"),
-        ("DTSTART:20270105\nRRULE:FREQ=YEARLY;BYMONTH=13", "has a rule that cannot be read"),
-        ("DTSTART:20270105\nRRULE:RSCALE=HEBREW;FREQ=YEARLY", "recurs by the calendar HEBREW"),
-        ("DTSTART:20270105\nRRULE:FREQ=DAILY;UNTIL=never", "has an UNTIL that cannot be read: NEVER"),
-        ("DTSTART:20270105\nRDATE:20270106,soon", "has a RDATE that cannot be read: soon"),
+        ("DTSTART:20270105T090000Z\nDURATION:long", "has an invalid DURATION: long"),
+        ("DTSTART:20270105\nRRULE:FREQ=NOW", "has an invalid recurrence rule: FREQ=NOW"),
+        ("DTSTART:20270105\nRRULE:FREQ=YEARLY;BYMONTH=13", "has an invalid recurrence rule"),
+        ("DTSTART:20270105\nRRULE:RSCALE=HEBREW;FREQ=YEARLY", "recurs on the unsupported HEBREW calendar"),
+        ("DTSTART:20270105\nRRULE:FREQ=DAILY;UNTIL=never", "has an invalid UNTIL: NEVER"),
+        ("DTSTART:20270105\nRDATE:20270106,soon", "has an invalid RDATE: soon"),
         (
             "DTSTART:20270105\nRECURRENCE-ID;RANGE=THISANDFUTURE:20270105",
-            "changes all occurrences from one on",
+            "modifies this and all future occurrences",
         ),
         ("DTSTART:25000105", "is not between the years 1970 and 2200"),
     ] {
@@ -272,7 +277,7 @@ fn one_event_that_cannot_be_read_spoils_no_other() {
         assert_eq!(found[0], "2027-05-01 00:00 to 2027-05-02 00:00", "{lines}");
         assert!(found.len() == 2 && found[1].contains(expected), "{found:?}");
         let error = read(&calendar(&bad), &Zone::utc(), NOW).unwrap_err();
-        assert!(error.starts_with("no event in it can be read: the event `"), "{error}");
+        assert!(error.starts_with("no readable events: event `"), "{error}");
         assert!(error.contains(expected), "{error}");
     }
     let cut = calendar(good).replace("END:VCALENDAR", "BEGIN:VEVENT\r\nDTSTART:20270601");
@@ -283,9 +288,9 @@ fn one_event_that_cannot_be_read_spoils_no_other() {
 #[test]
 fn what_is_no_calendar_is_refused() {
     for (text, expected) in [
-        ("hello", "it is not an iCalendar file"),
-        ("", "it is not an iCalendar file: it is empty"),
-        ("<!DOCTYPE html>\n<html>", "it is not an iCalendar file: it is a web page"),
+        ("hello", "not an iCalendar file"),
+        ("", "not an iCalendar file: the file is empty"),
+        ("<!DOCTYPE html>\n<html>", "not an iCalendar file: this is a web page"),
     ] {
         let error = read(text, &Zone::utc(), NOW).unwrap_err();
         assert!(error.starts_with(expected), "{error}");
@@ -318,4 +323,14 @@ fn little_text_is_little_work() {
     assert!(found.more_skipped > 1_000, "after a while no more rules are read");
     let deep = "BEGIN:VEVENT\nBEGIN:VALARM\n".repeat(100_000);
     assert!(read(&deep, &Zone::utc(), NOW).is_err());
+}
+
+#[test]
+fn an_event_with_endless_lines_is_skipped_without_keeping_them() {
+    for line in ["A:\n", "BEGIN:A\nEND:A\n"] {
+        let text = format!("BEGIN:VEVENT\nSUMMARY:x\n{}END:VEVENT", line.repeat(100_000));
+        let event = Components::of(&text).next().unwrap();
+        assert!(event.properties.len() + event.parts.len() <= LINES_MAX);
+        assert_eq!(told(&text), ["x has more than 20000 lines"]);
+    }
 }

@@ -99,7 +99,7 @@ impl ZoneNames<'_> {
     }
 
     fn one(&self, property: &Property<'_>, text: &str) -> Result<Moment, String> {
-        let wrong = || format!("has a {} that cannot be read: {text}", property.name.to_uppercase());
+        let wrong = || format!("has an invalid {}: {text}", property.name.to_uppercase());
         let text = text.trim();
         let dated = property.parameter("VALUE").is_some_and(|value| value.eq_ignore_ascii_case("DATE"));
         let (bare, utc) = text.strip_suffix(['Z', 'z']).map_or((text, false), |bare| (bare, true));
@@ -115,7 +115,7 @@ impl ZoneNames<'_> {
             (true, _) => MomentZone::Named(Zone::utc()),
             (false, Some(name)) => MomentZone::Named(self.zones.find(self.calendar, name).ok_or_else(|| {
                 format!(
-                    "is in the time zone `{name}`, which neither the file describes nor IANA or Windows know"
+                    "uses time zone `{name}`, which is not defined in the file and is not an IANA or Windows time zone"
                 )
             })?),
             (false, None) => self.default.cloned().map_or(MomentZone::Local, MomentZone::Named),

@@ -59,7 +59,7 @@ fn a_page_has_facts_details_links_and_buttons() {
         "type": "button", "action_id": "open", "url": "https://pd.example.com/a/tokenofone",
         "text": {"type": "plain_text", "text": "Open", "emoji": false},
     });
-    let rest = [button("escalate", "Escalate"), button("resolve", "Resolve"), button("snooze", "Snooze 1 h")];
+    let rest = [button("escalate", "Escalate"), button("resolve", "Resolve"), button("snooze", "Snooze 1h")];
     assert_eq!(blocks[4]["elements"], json!([first, rest[0], rest[1], rest[2], open]));
     assert_eq!(blocks.len(), 5);
 }
@@ -74,8 +74,8 @@ fn buttons_fit_the_state_of_the_incident() {
         let label = |it: &Value| it["text"]["text"].as_str().unwrap().to_owned();
         elements.as_array().unwrap().iter().map(label).collect::<Vec<_>>().join(" ")
     };
-    assert_eq!(labels(Status::Triggered, true), "Acknowledge Escalate Resolve Snooze 1 h Open");
-    assert_eq!(labels(Status::Acknowledged, true), "Escalate Resolve Snooze 1 h Open");
+    assert_eq!(labels(Status::Triggered, true), "Acknowledge Escalate Resolve Snooze 1h Open");
+    assert_eq!(labels(Status::Acknowledged, true), "Escalate Resolve Snooze 1h Open");
     assert_eq!(labels(Status::Triggered, false), "Open");
     let at = fixture::message().at;
     let reason = pd_domain::incident::ResolveReason::Requested;
@@ -145,5 +145,5 @@ fn backticks_stay_text() {
 fn a_test_has_its_button() {
     let sent =
         message(&Message { token: Some("tokenofone".to_owned()), ..fixture::test_message(None) }, true);
-    assert_eq!(sent["blocks"][2]["elements"], json!([button("acknowledge", "It reached me")]));
+    assert_eq!(sent["blocks"][2]["elements"], json!([button("acknowledge", "Confirm receipt")]));
 }

@@ -5,6 +5,8 @@ use std::time::Duration;
 use pd_base::kind::Kind;
 use pd_client::contexts::{Contexts, Prompting};
 use pd_client::{Request, Timeouts};
+use pd_wire::endpoints;
+use pd_wire::param;
 use pd_wire::rest::incident::Incident;
 use pd_wire::rest::reference::AnyObject;
 use serde::{Deserialize, Serialize};
@@ -98,26 +100,24 @@ pub(super) enum Lookup {
 }
 
 pub(super) fn fetch_names(session: &Session, kind: NameKind, patience: Duration) -> Lookup {
-    let incidents =
-        Request::get("/incidents").with("sort_by", "incident_number:desc").with("date_range", "all");
-    let request = match kind {
-        NameKind::Context => return contexts(session).map_or(Lookup::Failed, Lookup::Names),
-        NameKind::Incident => incidents,
-        NameKind::OpenIncident => {
-            incidents.with("statuses[]", "triggered").with("statuses[]", "acknowledged")
-        }
-        NameKind::Object(kind) => Request::get(format!("/{}", kind.names().plural)),
-    };
+    if matches!(kind, NameKind::Context) {
+        return contexts(session).map_or(Lookup::Failed, Lookup::Names);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let client = session.target_for(Prompting::Forbidden(patience)).and_then(|target| {
         session.client_with(target, Timeouts { attempt: patience, total: Duration::ZERO })
     });
     let (Ok(runtime), Ok(client)) = (runtime, client) else { return Lookup::Unavailable };
     let fetched = if let NameKind::Object(kind) = kind {
+        let request = Request::from(&endpoints::list(kind));
         let listed = runtime.block_on(client.list_at::<AnyObject>(&request, kind.names().plural, NAMES_MAX));
         listed.map(|listed| listed.items.iter().map(|object| Name::of_object(object)).collect())
     } else {
-        let listed = runtime.block_on(client.list::<Incident>(&request, NAMES_MAX));
+        let mut request = pd_client::incidents::newest_first();
+        if matches!(kind, NameKind::OpenIncident) {
+            request = request.with(param::STATUSES, "triggered").with(param::STATUSES, "acknowledged");
+        }
+        let listed = runtime.block_on(client.list(&request, NAMES_MAX));
         listed.map(|listed| listed.items.iter().map(|incident| Name::of_incident(incident)).collect())
     };
     let found: Vec<Name> = match fetched {
@@ -126,7 +126,7 @@ pub(super) fn fetch_names(session: &Session, kind: NameKind, patience: Duration)
         Err(_) => return Lookup::Failed,
     };
     let names = found.into_iter().filter(|name| !name.words.is_empty());
-    let me = Name { words: vec!["me".to_owned()], help: "the token's user".to_owned() };
+    let me = Name { words: vec!["me".to_owned()], help: "the current user".to_owned() };
     Lookup::Names(names.chain(Some(me).filter(|_| kind == NameKind::Object(Kind::User))).collect())
 }
 

@@ -20,14 +20,14 @@ const TOKEN: Duration = Duration::from_secs(10);
 /// Longest pause that a server may request.
 const ASKED_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// Send queued events once the server accepts them, then exit
+/// Retry queued events until the server accepts them
 ///
-/// Retries with growing pauses while an event younger than a day is queued. `pd trigger` starts it in the background,
-/// unless PD_NO_BACKGROUND is set. Only one runs at a time.
+/// Retries with backoff for as long as the queue contains an event less than a day old. `pd trigger` starts this
+/// command in the background unless PD_NO_BACKGROUND is set. Only one instance runs at a time.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd spool retry\n  $ pd spool retry --detach")]
 pub(crate) struct Retry {
-    /// Continue in the background, without the terminal and streams of the caller
+    /// Run in the background, detached from the terminal
     #[arg(long)]
     detach: bool,
 }
@@ -86,7 +86,7 @@ pub(crate) fn detach() -> anyhow::Result<Exit> {
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
     }
     #[allow(clippy::zombie_processes, reason = "this process ends at once, and its child is the system's")]
-    command.spawn().context("cannot start it in the background")?;
+    command.spawn().context("cannot start the background process")?;
     Ok(Exit::Ok)
 }
 
@@ -117,12 +117,14 @@ pub(crate) async fn run(session: &mut Session) -> anyhow::Result<Exit> {
     // An event that is queued while the turn ends may find it taken: so check again.
     while !spool.due(session.now())?.is_empty() {
         let Some(turn) = spool.lock_background(HANDOVER, &*clock).await? else {
-            session.out.note("another process sends the queued events: `pd spool` shows its progress");
+            session
+                .out
+                .note("another process is already sending queued events; run `pd spool` to see its progress");
             return Ok(Exit::Ok);
         };
         send(session, &spool, &turn).await?;
     }
-    session.out.note("nothing waits");
+    session.out.note("no queued events");
     Ok(Exit::Ok)
 }
 
@@ -193,7 +195,7 @@ fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
             Target { context: None, urls, token: None, routing_key: None, from: None, server: None }
         }
     };
-    anyhow::ensure!(!target.urls.is_empty(), "an event waits for a server without an address");
+    anyhow::ensure!(!target.urls.is_empty(), "a queued event has no valid server URL");
     let asked = asked.as_deref().or(contexts.current());
     let is_asked =
         if asked_urls.is_empty() { asked == entry.context.as_deref() } else { shared(&asked_urls) };
@@ -209,12 +211,12 @@ fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
 /// State of the background process, if there is one.
 pub(crate) fn describe_progress(session: &Session, spool: &Spool) -> Option<String> {
     let Some(progress) = spool.progress()? else {
-        return Some("a process sends them in the background".to_owned());
+        return Some("a background process is sending queued events".to_owned());
     };
     let wait = progress.next_at.since(session.now()).as_secs();
     let why =
         if progress.error.is_empty() { String::new() } else { format!(": {}", escape(&progress.error)) };
     let times =
         if progress.attempts == 1 { "once".to_owned() } else { format!("{} times", progress.attempts) };
-    Some(format!("process {} has tried {times}, and again in {wait} s{why}", progress.pid))
+    Some(format!("process {} has tried {times} and will retry in {wait} s{why}", progress.pid))
 }

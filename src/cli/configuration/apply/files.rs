@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use pd_base::config::find_hidden_space;
 use pd_base::encoding;
 use pd_base::kind::Kind;
 use pd_wire::configuration::{self, Configuration};
@@ -47,11 +48,16 @@ impl Files {
                 files.add("standard input", &text, guess(&text), &mut left)?;
                 continue;
             }
+            reject_spreadsheet(path)?;
             let mut found = Vec::new();
             find(path, 0, &mut found)?;
             if found.is_empty() {
-                let message = format!("{} holds no .toml and no .json file", path.display());
-                return Err(CliError::usage(message, "name a file, or a directory with some").into());
+                let message = format!("no .toml or .json files found in {}", path.display());
+                return Err(CliError::usage(
+                    message,
+                    "specify a file, or a directory that contains configuration files",
+                )
+                .into());
             }
             for file in found {
                 let size = std::fs::metadata(&file).map_err(|error| unreadable(&file, &error))?.len();
@@ -75,7 +81,7 @@ impl Files {
         let named = names(&part);
         for name in &named {
             if let Some(other) = self.origins.get(name).filter(|other| *other != origin) {
-                let message = format!("{origin}: {name}: it is in {other} already");
+                let message = format!("{origin}: {name}: already defined in {other}");
                 return Err(CliError::failed(message).into());
             }
         }
@@ -129,14 +135,28 @@ fn guess(text: &str) -> FileFormat {
     }
 }
 
+/// Points to `pd import` for the files that it reads.
+fn reject_spreadsheet(path: &Path) -> Result<(), CliError> {
+    let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+    let file = encoding::shell_quote(&path.display().to_string());
+    let hint = match extension.as_str() {
+        "ics" => format!("use `pd import rota {file}` for shifts, or `pd calendar` for time off"),
+        "csv" | "tsv" | "xlsx" | "xls" | "ods" => {
+            format!("use `pd import people {file}` or `pd import rota {file}`")
+        }
+        _ => return Ok(()),
+    };
+    Err(CliError::usage(format!("{file} is not a configuration file"), hint))
+}
+
 fn too_much() -> CliError {
-    CliError::usage("the files are larger than 12 MiB in total", "apply them one after the other")
+    CliError::usage("the total size of the files exceeds 12 MiB", "apply them separately")
 }
 
 fn unreadable(path: &Path, error: &std::io::Error) -> anyhow::Error {
     let hint = match error.kind() {
-        std::io::ErrorKind::InvalidData => "files are read as UTF-8 or UTF-16",
-        _ => "check the name and the permissions",
+        std::io::ErrorKind::InvalidData => "files must be encoded as UTF-8 or UTF-16",
+        _ => "check the path and file permissions",
     };
     CliError::usage(format!("cannot read {}: {error}", path.display()), hint).into()
 }
@@ -163,25 +183,32 @@ fn find(path: &Path, depth: usize, found: &mut Vec<PathBuf>) -> anyhow::Result<(
         }
         find(&path, depth + 1, found)?;
         if found.len() > FILES_MAX {
-            let message = format!("more than {FILES_MAX} files");
-            return Err(CliError::usage(message, "name a directory with fewer files").into());
+            let message = format!("too many files (the limit is {FILES_MAX})");
+            return Err(CliError::usage(message, "specify a directory with fewer files").into());
         }
     }
     Ok(())
 }
 
 pub(crate) fn parse(text: &str, form: FileFormat) -> Result<Configuration, String> {
+    parse_as(text, form).map_err(|error| match find_hidden_space(text) {
+        Some(cause) => format!("{error}\n  {cause}"),
+        None => error,
+    })
+}
+
+fn parse_as(text: &str, form: FileFormat) -> Result<Configuration, String> {
     let value = match form {
-        FileFormat::Json => serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?,
+        FileFormat::Json => serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?,
         FileFormat::Yaml => serde_saphyr::from_str(text).map_err(|error| {
-            format!("it is not YAML: {}", error.to_string().lines().next().unwrap_or_default())
+            format!("invalid YAML: {}", error.to_string().lines().next().unwrap_or_default())
         })?,
         FileFormat::Toml => {
             let value: toml::Value =
                 toml::from_str::<toml::Table>(text).map(toml::Value::Table).map_err(|error| {
                     let line = error.span().map(|span| text[..span.start].matches('\n').count() + 1);
                     let line = line.map(|line| format!(" (line {line})")).unwrap_or_default();
-                    format!("it is not TOML: {}{line}", error.message().lines().next().unwrap_or_default())
+                    format!("invalid TOML: {}{line}", error.message().lines().next().unwrap_or_default())
                 })?;
             toml_to_json(value)
         }
@@ -275,8 +302,8 @@ mod tests {
                 assert!(error.contains(part), "{text}: {error}");
             }
         };
-        check("a.toml", "[[services]]\nname = \n", &["a.toml: it is not TOML", "line 2"]);
-        check("a.json", "{", &["a.json: it is not JSON"]);
+        check("a.toml", "[[services]]\nname = \n", &["a.toml: invalid TOML", "line 2"]);
+        check("a.json", "{", &["a.json: invalid JSON"]);
         check(
             "a.toml",
             "[[service]]\n",
@@ -293,7 +320,7 @@ mod tests {
             &["schedules[\"primary\"]", "missing field `time_zone`"],
         );
         check("a.toml", "[[users]]\nemail = 5\nname = \"Ann\"\n", &["users[\"Ann\"].email: invalid type"]);
-        check("a.md", "", &["holds no .toml"]);
+        check("a.md", "", &["no .toml or .json files found"]);
     }
 
     #[test]
@@ -317,7 +344,7 @@ mod tests {
         let text = "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\n";
         let error = files(&[("a.toml", text), ("b.toml", text)]).unwrap_err().to_string();
         assert!(
-            error.contains("b.toml: services[\"api\"]: it is in") && error.contains("a.toml already"),
+            error.contains("b.toml: services[\"api\"]: already defined in") && error.ends_with("a.toml"),
             "{error}"
         );
     }

@@ -29,8 +29,8 @@ pub(crate) fn describe(plan: &Plan) -> String {
         let count = plan.unnamed.len();
         let are = if count == 1 { "is" } else { "are" };
         lines.push(format!(
-            "{} {are} not in the files; pd apply --prune removes them:",
-            count_of(count, "thing")
+            "{} {are} not in the files and would be removed by --prune:",
+            count_of(count, "object")
         ));
         let unnamed = plan.unnamed.iter().map(|it| escape(&format!("{} {}", it.kind, it.name)));
         let unnamed = shorten(unnamed, SHOWN_MAX, "more");
@@ -43,14 +43,14 @@ pub(crate) fn describe(plan: &Plan) -> String {
     }
 }
 
-pub(super) fn summary(plan: &Plan, dry_run: bool) -> String {
+pub(crate) fn summary(plan: &Plan, dry_run: bool) -> String {
     if plan.changes.is_empty() {
         return Tone::Good.paint("nothing to do: the configuration matches the files");
     }
     let count = |action: &str| plan.changes.iter().filter(|change| change.action == action).count();
     let (made, changed, removed) = (count("create"), count("update"), count("remove"));
     if dry_run {
-        format!("{made} to create, {changed} to change, {removed} to remove; nothing was done")
+        format!("{made} to create, {changed} to change, {removed} to remove (dry run)")
     } else {
         Tone::Good.paint(&format!("{made} created, {changed} changed, {removed} removed"))
     }
@@ -87,9 +87,9 @@ pub(crate) fn effect(effect: &ShiftChange) -> Vec<String> {
     let span = format!("{} to {}", at(&effect.start), at(&effect.end));
     let happens = match (effect.from.as_deref().map(escape), effect.to.as_deref().map(escape)) {
         (Some(from), Some(to)) => format!("moves from {from} to {to}"),
-        (None, Some(to)) => Tone::Good.paint(&format!("goes to {to}, where nobody was on call")),
-        (Some(from), None) => format!("{}, instead of {from}", Tone::Bad.paint("nobody is on call")),
-        (None, None) => Tone::Bad.paint("nobody is on call"),
+        (None, Some(to)) => Tone::Good.paint(&format!("is now covered by {to}")),
+        (Some(from), None) => format!("{}, previously {from}", Tone::Bad.paint("has nobody on call")),
+        (None, None) => Tone::Bad.paint("has nobody on call"),
     };
     let (name, zone) = (escape(&effect.schedule), escape(&effect.time_zone));
     let mut lines = vec![format!("  {name}: {span} {happens} ({zone})")];
@@ -151,12 +151,11 @@ mod tests {
             "+ user ann@example.org\n\
              ~ schedule primary\n    time_zone: UTC -> Europe/Berlin\n    description: nights\n\
              - service old\n\n\
-             On-call changes in the next four weeks:\n  \
-             primary: Fri 09 Jan 18:00 to Mon 12 Jan 09:00 moves from ann to bob (Europe/Berlin)\n  \
-             primary: Fri 09 Jan 18:00 to Mon 12 Jan 09:00 nobody is on call, instead of ann (Europe/Berlin)\n  \
-             primary: and 3 more"
+             On-call changes in the next four weeks:\n  primary: Fri 9 Jan 18:00 to Mon 12 Jan 09:00 \
+             moves from ann to bob (Europe/Berlin)\n  primary: Fri 9 Jan 18:00 to Mon 12 Jan 09:00 has \
+             nobody on call, previously ann (Europe/Berlin)\n  primary: and 3 more"
         );
-        assert_eq!(summary(&plan, true), "1 to create, 1 to change, 1 to remove; nothing was done");
+        assert_eq!(summary(&plan, true), "1 to create, 1 to change, 1 to remove (dry run)");
         assert!(summary(&Plan::default(), false).contains("nothing to do"));
         assert_eq!(describe(&Plan::default()), "");
     }

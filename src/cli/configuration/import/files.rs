@@ -19,7 +19,7 @@ pub(super) fn check_empty(folder: &Path) -> anyhow::Result<()> {
     if std::fs::read_dir(folder)?.flatten().any(|it| !it.file_name().as_encoded_bytes().starts_with(b".")) {
         return Err(CliError::usage(
             format!("{} is not empty", folder.display()),
-            "name a new directory, or move its files away",
+            "specify a new or empty directory",
         )
         .into());
     }
@@ -37,7 +37,7 @@ pub(super) fn write(folder: &Path, mut configuration: Configuration) -> anyhow::
         let main;
         (main, configuration) = terraform(configuration);
         save("main.tf", &main)?;
-        commands = format!("`terraform apply` there, then {commands}");
+        commands = format!("`terraform apply` in that directory, then {commands}");
     }
     for (kind, objects) in serde_json::to_value(configuration)?.as_object().into_iter().flatten() {
         save(&format!("{kind}.toml"), &toml_of(&serde_json::from_value(json!({kind: objects}))?)?)?;

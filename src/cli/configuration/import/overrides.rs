@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request};
+use pd_client::Client;
 use pd_import::ImportedOverride;
 use pd_wire::rest::reference::ReferenceInput;
-use pd_wire::rest::schedule::{Override, OverrideCreate, OverrideOutcome, OverridesCreate, Schedule};
-use pd_wire::rest::user::User;
+use pd_wire::rest::schedule::{Override, OverrideCreate, OverrideOutcome, OverridesCreate};
+use pd_wire::{endpoints, param};
 
 use crate::output::Bar;
 
@@ -21,8 +20,8 @@ pub(super) struct Ids {
 
 impl Ids {
     pub(super) async fn read(client: &Client) -> anyhow::Result<Self> {
-        let schedules = client.all::<Schedule>(&Request::get("/schedules")).await?;
-        let users = client.all::<User>(&Request::get("/users")).await?;
+        let schedules = client.all(&endpoints::LIST_SCHEDULES.call()).await?;
+        let users = client.all(&endpoints::LIST_USERS.call()).await?;
         Ok(Self {
             schedules: schedules
                 .iter()
@@ -49,12 +48,14 @@ pub(super) async fn import_overrides(
         bar.show("overrides", done, overrides.len() as u64);
         let ids = (schedules.get(&wanted.schedule.to_lowercase()), users.get(&wanted.user.to_lowercase()));
         let (Some(schedule), Some(user)) = ids else {
-            skipped.push(format!("an override of schedule `{}` for {}", wanted.schedule, wanted.user));
+            skipped.push(format!("override for {} on schedule `{}`", wanted.user, wanted.schedule));
             continue;
         };
-        let path = format!("/schedules/{schedule}/overrides");
-        let range = Request::get(&path).with("since", &wanted.start).with("until", &wanted.end);
-        let known = client.many::<Override>(&range.with("overflow", "true")).await?;
+        let range = endpoints::LIST_OVERRIDES
+            .call_at(schedule)
+            .with(param::SINCE, &wanted.start)
+            .with(param::UNTIL, &wanted.end);
+        let known = client.many::<Override>(&range.with(param::OVERFLOW, "true")).await?;
         let end = Timestamp::parse(&wanted.end);
         if known.iter().any(|known| known.user.id == *user && Timestamp::parse(&known.end) == end) {
             existing += 1;
@@ -62,18 +63,13 @@ pub(super) async fn import_overrides(
         }
         let user = ReferenceInput::new(Kind::User, user);
         let new = OverrideCreate { start: wanted.start.clone(), end: wanted.end.clone(), user };
-        let body = serde_json::to_value(OverridesCreate { one: None, many: Some(vec![new]) })?;
-        let answer = client
-            .send(
-                &Request::command(Method::POST, path, body)
-                    .with("imported", "true")
-                    .with_key(client.fresh_key()),
-            )
-            .await?;
+        let request = endpoints::CREATE_OVERRIDES
+            .send_to(schedule, OverridesCreate { one: None, many: Some(vec![new]) });
+        let answer = client.execute(request.with(param::IMPORTED, true)).await?;
         match answer.read::<Vec<OverrideOutcome>>()?.iter().find(|outcome| outcome.status >= 400) {
             Some(refused) => {
                 let why = refused.errors.as_deref().unwrap_or_default().join(", ");
-                skipped.push(format!("an override of schedule `{}`: {why}", wanted.schedule));
+                skipped.push(format!("override on schedule `{}`: {why}", wanted.schedule));
             }
             None => created += 1,
         }

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request};
+use pd_client::Client;
 use pd_import::proof::{Difference, PROVED_FOR, Rendered, differences};
 use pd_import::rehearsal::Rehearsal;
 use pd_import::routing::misrouted;
 use pd_import::{ImportedOverride, Shift, TranslatedAccount};
 use pd_wire::rest::schedule::{Schedule, Subschedule};
+use pd_wire::{endpoints, param};
 
 use super::overrides::Ids;
 use crate::incidents::view::count_of;
@@ -45,9 +46,10 @@ pub(super) async fn shifts_on_server(
         for (name, id) in
             source.names.iter().filter_map(|name| Some((name, schedules.get(&name.to_lowercase())?)))
         {
-            let request = Request::get(format!("/schedules/{id}"))
-                .with("since", range.start.to_iso())
-                .with("until", range.end.to_iso());
+            let request = endpoints::GET_SCHEDULE
+                .call_at(id)
+                .with(param::SINCE, range.start.to_iso())
+                .with(param::UNTIL, range.end.to_iso());
             let schedule = client.one::<Schedule>(&request).await?.into_inner();
             let imported: Vec<_> = account.overrides.iter().filter(|it| it.schedule == *name).collect();
             here.shifts.extend(shifts(schedule.final_schedule));
@@ -71,14 +73,18 @@ pub(super) fn print_shifts(
     let equal = found.iter().filter(|it| it.is_empty()).count();
     if !found.is_empty() {
         let all = count_of(found.len(), "schedule");
-        heading(session, equal == found.len(), &format!("the next 90 days are the same in {equal} of {all}"));
+        heading(
+            session,
+            equal == found.len(),
+            &format!("shifts for the next 90 days match in {equal} of {all}"),
+        );
     }
     for (source, differences) in account.schedules.iter().zip(found) {
         let line = |it: &Difference| {
             let (name, start, end) = (&source.names[0], it.time.start.to_iso(), it.time.end.to_iso());
-            let cause = it.cause.as_deref().unwrap_or("NO CAUSE IS KNOWN: compare its layers and overrides");
+            let cause = it.cause.as_deref().unwrap_or("CAUSE UNKNOWN: compare the layers and overrides");
             format!(
-                "`{name}` from {start} to {end}: {} there, {} here; {cause}",
+                "`{name}` from {start} to {end}: {} in the source, {} in pd; {cause}",
                 who(&it.there),
                 who(&it.here)
             )
@@ -91,16 +97,16 @@ pub(super) fn print_shifts(
 /// Returns whether all alerts that the source gave would reach here what they reached there.
 pub(super) fn routes(session: &mut Session, rehearsal: &Rehearsal, account: &TranslatedAccount) -> bool {
     if account.alerts.is_empty() {
-        session.out.note("routing was not compared: the source gave no alerts of the last 30 days");
+        session.out.note("routing was not compared: the source returned no alerts from the last 30 days");
         return true;
     }
     let kinds = misrouted(rehearsal, &account.alerts);
     let same = account.alerts.len() - kinds.iter().map(|kind| kind.count).sum::<usize>();
     let all = count_of(account.alerts.len(), "alert");
-    heading(session, kinds.is_empty(), &format!("routing is the same for {same} of the latest {all}"));
+    heading(session, kinds.is_empty(), &format!("routing matches for {same} of the last {all}"));
     let lines = kinds.iter().map(|kind| {
         let (count, from, title) = (count_of(kind.count, "alert"), &kind.integration, &kind.example);
-        format!("{count} of `{from}`, such as `{title}`: {} there, {} here", kind.there, kind.here)
+        format!("{count} from `{from}`, such as `{title}`: {} in the source, {} in pd", kind.there, kind.here)
     });
     print_lines(session, lines);
     kinds.is_empty()

@@ -15,9 +15,11 @@ pub(super) fn ask<T>(
     read: impl Fn(&str) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     if std::io::stdin().is_terminal() && !session.out.can_prompt() {
-        return Err(
-            CliError::usage("`pd setup` cannot ask here", "allow prompts, or pipe the answers in").into()
-        );
+        return Err(CliError::usage(
+            "`pd setup` cannot prompt for input",
+            "enable prompts, or pipe the answers to standard input",
+        )
+        .into());
     }
     loop {
         session.out.note(&if default.is_empty() {
@@ -28,8 +30,8 @@ pub(super) fn ask<T>(
         let mut line = String::new();
         if std::io::stdin().read_line(&mut line)? == 0 {
             return Err(CliError::usage(
-                "the answers have ended; nothing was done",
-                "give one line for each question",
+                "unexpected end of input; no changes were made",
+                "provide one line per question",
             )
             .into());
         }
@@ -54,7 +56,7 @@ pub(super) fn ask_secret(session: &mut Session, question: &str) -> anyhow::Resul
         termios::tcsetattr(std::io::stdin(), OptionalActions::Now, &hidden)?;
     }
     let answer = ask(session, question, "", |secret| match secret {
-        "" => Err(CliError::usage("it is empty", "type or paste it; it is not shown").into()),
+        "" => Err(CliError::usage("a value is required", "type or paste it; your input is hidden").into()),
         _ => Ok(secret.to_owned()),
     });
     if let Some(shown) = shown {

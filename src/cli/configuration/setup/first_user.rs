@@ -1,11 +1,10 @@
 //! A first start creates a user who is nobody yet, with the server's console alone. `pd setup` makes a person of it.
 
-use http::Method;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
 use pd_wire::configuration::{self as file, Configuration, Service};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::user::{User, UserUpdate};
-use serde_json::json;
 
 use crate::lookup;
 use crate::on_call::user::last_resort;
@@ -34,7 +33,7 @@ impl FirstUser {
             Err(pd_client::Error::NotFound { .. }) => return Ok(None),
             found => found?.into_inner().user.id,
         };
-        let user: Typed<User> = client.one(&Request::get(format!("/users/{id}"))).await?;
+        let user: Typed<User> = client.one(&endpoints::GET_USER.call_at(&id)).await?;
         let with_address =
             |email: &str| known.users.iter().flatten().find(|it| it.email.eq_ignore_ascii_case(email));
         if !with_address(&user.email).is_some_and(has_console_only) {
@@ -53,10 +52,10 @@ impl FirstUser {
     pub(super) fn describe(&self, person: &file::User) -> String {
         escape(&match self.is_taken_over {
             true => format!(
-                "the first user, {}, becomes {}: the owner, and the last resort",
+                "the initial user ({}) will become {}, the owner and last resort",
                 self.user.email, person.name
             ),
-            false => format!("{} becomes the last resort, instead of {}", person.name, self.user.email),
+            false => format!("{} will replace {} as the last resort", person.name, self.user.email),
         })
     }
 
@@ -68,9 +67,7 @@ impl FirstUser {
                 email: Some(person.email.clone()),
                 ..UserUpdate::default()
             };
-            client
-                .submit::<User>(Method::PUT, &format!("/users/{}", self.user.head.id), json!(One(update)))
-                .await?;
+            client.submit(endpoints::UPDATE_USER.send_to(&self.user.head.id, One(update))).await?;
         }
         Ok(())
     }
@@ -84,9 +81,8 @@ impl FirstUser {
         }
         // The console takes every message, and would count as reaching the person at night.
         for method in &self.user.contact_methods {
-            let path = format!("/users/{}/contact_methods/{}", self.user.head.id, method.id);
             client
-                .send(&Request::command(Method::DELETE, path, json!({})).with_key(client.fresh_key()))
+                .execute(endpoints::DELETE_CONTACT_METHOD.call_at((&self.user.head.id, &method.id)))
                 .await?;
         }
         Ok(())

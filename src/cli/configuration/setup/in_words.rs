@@ -17,7 +17,7 @@ pub(super) fn describe(lines: &Configuration) -> String {
     let policies = lines.escalation_policies.iter().flatten().map(escalation);
     let services = lines.services.iter().flatten().flat_map(service);
     let sentences = people.chain(schedules).chain(policies).chain(services);
-    sentences.fold("The plan:".to_owned(), |text, sentence| format!("{text}\n  {}", escape(&sentence)))
+    sentences.fold("Plan:".to_owned(), |text, sentence| format!("{text}\n  {}", escape(&sentence)))
 }
 
 /// Names the users whom no message can reach, if only the channels in `provided` have a provider.
@@ -28,8 +28,9 @@ pub(super) fn unreachable(lines: &Configuration, provided: &[String]) -> Option<
         lines.users.iter().flatten().filter(|it| !is_reached(it)).map(|it| &*it.name).collect();
     (!names.is_empty()).then(|| {
         escape(&format!(
-            "{} cannot be reached yet, since the server has no provider for their messages: configure a mail relay or \
-             Twilio, or add an app by `pd user contact add USER ntfy URL`",
+            "{} cannot be reached yet, because no notification provider is configured for their contact \
+             methods; set up an SMTP relay or Twilio, or add push notifications with `pd user contact add \
+             USER ntfy URL`",
             names.join(", ")
         ))
     })
@@ -37,15 +38,19 @@ pub(super) fn unreachable(lines: &Configuration, provided: &[String]) -> Option<
 
 fn person(user: &User) -> String {
     let channels: Vec<_> = user.contact_methods.iter().flatten().map(|method| &*method.kind).collect();
-    format!("{} <{}> is paged by {}.", user.name, user.email, channels.join(", "))
+    format!("{} <{}> is paged via {}.", user.name, user.email, channels.join(", "))
 }
 
 fn turns(schedule: &Schedule, layer: &Layer) -> String {
+    let frequency = match length(&layer.turn).as_str() {
+        "7d" => "weekly".to_owned(),
+        "1d" | "24h" => "daily".to_owned(),
+        other => format!("every {other}"),
+    };
     format!(
-        "In the schedule {}, they take turns of {}{}. The first user's began on {}.",
+        "Schedule {} rotates {frequency}{}. The first user's shift started on {}.",
         schedule.name,
-        length(&layer.turn),
-        if layer.working_days { ", a weekend with its Friday" } else { "" },
+        if layer.working_days { ", and Friday's shift includes the weekend" } else { "" },
         Zone::named_or_utc(&schedule.time_zone)
             .format_with_zone(Timestamp::parse(&layer.rotation_start).unwrap_or_default()),
     )
@@ -53,17 +58,21 @@ fn turns(schedule: &Schedule, layer: &Layer) -> String {
 
 fn escalation(policy: &Policy) -> String {
     let wait = policy.levels.first().map(|level| length(&level.delay)).unwrap_or_default();
-    format!("The policy {} pages who is on call, and after {wait} without an answer everybody.", policy.name)
+    format!(
+        "Escalation policy {} pages the on-call user, then everyone if nobody acknowledges within {wait}.",
+        policy.name
+    )
 }
 
 fn service(service: &Service) -> Vec<String> {
     let senders = service.integrations.iter().flatten().filter_map(|it| it.kind.as_deref());
-    let from: String = senders.map(|sender| format!(" gets alerts from {sender}, and")).collect();
+    let from: String = senders.map(|sender| format!(" receives alerts from {sender} and")).collect();
     let head =
-        format!("The service {}{from} pages by the policy {}.", service.name, service.escalation_policy);
+        format!("Service {}{from} uses escalation policy {}.", service.name, service.escalation_policy);
     let window = service.grouping.as_ref().and_then(|grouping| grouping.within.as_ref());
-    let grouping = window
-        .map(|it| format!("Its alerts of one name are one incident, while they come within {}.", length(it)));
+    let grouping = window.map(|it| {
+        format!("Alerts with the same name that arrive within {} are grouped into one incident.", length(it))
+    });
     [head].into_iter().chain(grouping).collect()
 }
 

@@ -4,19 +4,18 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use http::Method;
 use pd_base::ids::SystemIds;
 use pd_base::kind::Kind;
 use pd_base::platform::systemctl;
 use pd_client::contexts::{Context, TokenSource};
-use pd_client::{Client, Request, Secret, Typed};
+use pd_client::{Client, Secret, Typed};
 use pd_server::config::Config;
 use pd_server::listen::base_url;
 use pd_server::offline::{self, TokenState};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::token::{Token, TokenCreate};
-use serde_json::json;
 use url::Url;
 
 use crate::error::CliError;
@@ -31,7 +30,7 @@ const UNIT: &str = "pd.service";
 /// Without a context, creates one for the server on this machine, if there is one.
 pub(super) fn sign_in(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<()> {
     if session.has_target() {
-        return Ok(());
+        return check_same_server(session, place);
     }
     let needs_root = |path: &Path| match File::open(path) {
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
@@ -47,8 +46,8 @@ pub(super) fn sign_in(session: &mut Session, place: &InstallationArgs) -> anyhow
     }
     let not_running = || {
         CliError::usage(
-            "the server on this machine does not run",
-            "start it: `systemctl start pd`, or `pd serve`",
+            "the server is not running on this machine",
+            "start it with `systemctl start pd` or `pd serve`",
         )
     };
     let (token, state) = match offline::create_token(&installation, TOKEN_LABEL, &SystemIds) {
@@ -68,8 +67,33 @@ pub(super) fn sign_in(session: &mut Session, place: &InstallationArgs) -> anyhow
     };
     contexts.add(context, false)?;
     contexts.set_current(CONTEXT)?;
-    session.out.note(&format!("found the server on this machine; its token is in the context `{CONTEXT}`"));
+    session.out.note(&format!("found a local server and saved its token in context `{CONTEXT}`"));
     if state == TokenState::Pending { Err(not_running().into()) } else { Ok(()) }
+}
+
+/// The current context wins over `--config`, so without this check the wrong server would be set up.
+fn check_same_server(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<()> {
+    if !place.names_config_file() {
+        return Ok(());
+    }
+    let config = place.load_config()?;
+    let urls = session.target()?.urls;
+    let is_its = |url: &Url| {
+        // With port 0, the file does not say where the server listens.
+        [Some(0), url.port_or_known_default()].contains(&Some(config.listen.port()))
+            || config.public_url.as_ref() == Some(url)
+    };
+    match urls.first() {
+        Some(current) if !urls.iter().any(is_its) => Err(CliError::usage(
+            format!(
+                "--config is for the server at {}, but you are connected to {current}",
+                local_url(&config)
+            ),
+            "select that server with --context, or run `pd login` for it first",
+        )
+        .into()),
+        _ => Ok(()),
+    }
 }
 
 /// A certificate is for the public name, not for this machine's address.
@@ -86,7 +110,7 @@ pub(super) fn config_file(place: &InstallationArgs, client: &Client) -> Option<P
 
 /// Replaces the token by which [`sign_in`] got in with one of the owner, so that `pd ack` and `me` are that person.
 pub(super) async fn become_owner(session: &mut Session, client: &Client, email: &str) -> anyhow::Result<()> {
-    let tokens: Vec<Typed<Token>> = client.all(&Request::get("/tokens")).await?;
+    let tokens: Vec<Typed<Token>> = client.all(&endpoints::LIST_TOKENS.call()).await?;
     let Some(own) = tokens.iter().find(|it| it.label == TOKEN_LABEL && it.user.is_none()) else {
         return Ok(());
     };
@@ -96,13 +120,13 @@ pub(super) async fn become_owner(session: &mut Session, client: &Client, email: 
     let user = ReferenceInput::new(Kind::User, lookup::id(client, Kind::User, email).await?);
     let new =
         TokenCreate { label: Some("on the server".to_owned()), user: Some(user), ..TokenCreate::default() };
-    let token = client.submit::<Token>(Method::POST, "/tokens", json!(One(new))).await?.into_inner().token;
+    let token = client.submit(endpoints::CREATE_TOKEN.send(One(new))).await?.into_inner().token;
     let Some(token) = token else { return Ok(()) };
     change_context(session, client, |context| {
         context.token = Some(TokenSource::Inline(Secret::new(&token)))
     })?;
-    let revoke = Request::command(Method::DELETE, format!("/tokens/{}", own.head.id), json!({}));
-    session.client().await?.send(&revoke.with_key(client.fresh_key())).await?;
+    let revoke = endpoints::DELETE_TOKEN.call_at(&own.head.id);
+    session.client().await?.execute(revoke).await?;
     Ok(())
 }
 

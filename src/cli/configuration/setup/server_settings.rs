@@ -66,7 +66,7 @@ impl ServerSettings {
     /// `None`: nothing changes.
     pub(super) fn describe(&self) -> Option<String> {
         let lines: String = self.changes.iter().map(|line| format!("\n  {}", escape(line))).collect();
-        (!lines.is_empty()).then(|| format!("{} gets:{lines}", self.file.display()))
+        (!lines.is_empty()).then(|| format!("Changes to {}:{lines}", self.file.display()))
     }
 
     pub(super) fn write(&self) -> anyhow::Result<()> {
@@ -92,8 +92,8 @@ impl ServerSettings {
     }
 
     fn ask_address(&mut self, session: &mut Session, config: &Config) -> anyhow::Result<()> {
-        let question =
-            "At which address do telephones and senders reach this server? Such as https://pd.example.com:";
+        let question = "What public URL will phones and alert sources use to reach this server? (e.g. \
+             https://pd.example.com)";
         let Some(url) = ask(session, question, NONE, |typed| unless_none(typed, public_url))? else {
             return Ok(());
         };
@@ -105,18 +105,17 @@ impl ServerSettings {
         let can_serve = url.path() == "/" && (!is_https || url.domain().is_some());
         let question = match is_https {
             true => {
-                "Who serves it: `pd`, with a certificate from Let's Encrypt, to whose terms you then agree; or a `proxy`?"
+                "What handles HTTPS: `pd` (uses Let's Encrypt and accepts its terms of service) or a \
+                 reverse `proxy`?"
             }
-            false => "Who serves it: `pd`, without encryption; or a `proxy`?",
+            false => "What serves this URL: `pd` (unencrypted) or a reverse `proxy`?",
         };
         let by_pd = can_serve
             && ask(session, question, "pd", |typed| match &*typed.to_lowercase() {
                 "pd" => Ok(true),
                 "proxy" | "a proxy" | "nginx" | "caddy" | "haproxy" => Ok(false),
-                _ => {
-                    Err(CliError::usage(format!("`{}` is neither", escape(typed)), "answer pd or proxy")
-                        .into())
-                }
+                _ => Err(CliError::usage(format!("invalid choice `{}`", escape(typed)), "enter pd or proxy")
+                    .into()),
             })?;
         match (by_pd, is_https) {
             (true, true) => self.set(&["tls"], "acme", "letsencrypt"),
@@ -147,20 +146,20 @@ impl ServerSettings {
     }
 
     fn ask_twilio(&mut self, session: &mut Session) -> anyhow::Result<()> {
-        let question = "Texts and calls need a provider. What is the SID of your account at Twilio?";
+        let question = "SMS and voice calls require a provider. What is your Twilio account SID?";
         let account = ask(session, question, NONE, |typed| {
             unless_none(typed, |sid| match sid.len() == 34 && sid.starts_with("AC") {
                 true => Ok(sid.to_owned()),
                 false => Err(CliError::usage(
-                    "that is no SID of an account",
-                    "it begins with AC, and has 34 characters",
+                    "invalid account SID",
+                    "an account SID starts with AC and is 34 characters long",
                 )
                 .into()),
             })
         })?;
         let Some(account) = account else { return Ok(()) };
-        let token = ask_secret(session, "Its auth token:")?;
-        let from = ask(session, "Its telephone number:", "", international)?;
+        let token = ask_secret(session, "Twilio auth token:")?;
+        let from = ask(session, "Twilio phone number:", "", international)?;
         let table = ["deliver", "twilio"];
         self.set(&table, "account", account);
         self.set_secret(&table, "token_file", "twilio-token", token)?;
@@ -169,23 +168,22 @@ impl ServerSettings {
     }
 
     fn ask_relay(&mut self, session: &mut Session, person: &str) -> anyhow::Result<()> {
-        let question = "Which server sends e-mail? Such as smtp+starttls://smtp.example.com:";
+        let question = "Which SMTP server should send email? (e.g. smtp+starttls://smtp.example.com)";
         let read = |text: &str| {
-            text.parse::<Relay>().map_err(|hint| CliError::usage("that is no mail relay", hint).into())
+            text.parse::<Relay>().map_err(|hint| CliError::usage("invalid SMTP relay", hint).into())
         };
         let Some(relay) = ask(session, question, NONE, |typed| unless_none(typed, read))? else {
             return Ok(());
         };
         let usual = format!("pd@{}", person.rsplit('@').next().unwrap_or_default());
-        let from = ask(session, "From which address?", &usual, |typed| Ok(address::email(typed)?))?;
+        let from = ask(session, "Sender address:", &usual, |typed| Ok(address::email(typed)?))?;
         let table = ["deliver", "email"];
         self.set(&table, "relays", Array::from_iter([relay.to_string()]));
         self.set(&table, "from", from);
-        let login = ask(session, "With which user name?", NONE, |typed| {
-            unless_none(typed, |name| Ok(name.to_owned()))
-        })?;
+        let login =
+            ask(session, "SMTP username:", NONE, |typed| unless_none(typed, |name| Ok(name.to_owned())))?;
         if let Some(name) = login {
-            let password = ask_secret(session, "Its password:")?;
+            let password = ask_secret(session, "SMTP password:")?;
             self.set(&table, "username", name);
             self.set_secret(&table, "password_file", "smtp-password", password)?;
         }
@@ -230,7 +228,8 @@ fn public_url(typed: &str) -> anyhow::Result<Url> {
 
 fn international(typed: &str) -> anyhow::Result<String> {
     let address::PhoneNumber { country_code, number } = address::phone(typed, None)?;
-    let code = country_code
-        .ok_or_else(|| CliError::usage("its country is unknown", "begin with + and the country's code"))?;
+    let code = country_code.ok_or_else(|| {
+        CliError::usage("the phone number has no country code", "start with + and the country code")
+    })?;
     Ok(format!("+{code}{number}"))
 }

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_client::{Client, Error, Request, Typed};
+use pd_client::{Client, Error, Typed};
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::{endpoints, param};
 
 use super::{ConnectionChange, POLL_INTERVAL, SeenIds, Update, UpdateFilter};
 
@@ -94,11 +95,12 @@ impl Poller {
             self.observe(id, incident);
             return Ok(());
         }
-        let request = Request::get("/incidents")
-            .with("statuses[]", "triggered")
-            .with("statuses[]", "acknowledged")
-            .with("date_range", "all")
-            .with("sort_by", "incident_number:desc");
+        let request = endpoints::LIST_INCIDENTS
+            .call()
+            .with(param::STATUSES, "triggered")
+            .with(param::STATUSES, "acknowledged")
+            .with(param::DATE_RANGE, "all")
+            .with(param::SORT_INCIDENTS, "incident_number:desc");
         let listed = client.list::<Incident>(&request, INCIDENTS_MAX).await?.items;
         let mut gone: BTreeMap<String, ()> = self.known.keys().map(|id| (id.clone(), ())).collect();
         for incident in listed {
@@ -129,13 +131,9 @@ impl Poller {
 
     /// The first round only finds where to start: earlier entries are up to the command.
     async fn entries(&mut self, client: &Client) -> Result<(), Error> {
-        let path = match &self.filter.incident_id {
-            Some(id) => format!("/incidents/{id}/log_entries"),
-            None => "/log_entries".to_owned(),
-        };
-        let mut request = Request::get(path);
+        let mut request = crate::incidents::log::request(self.filter.incident_id.as_deref());
         if let Some(since) = &self.since {
-            request = request.with("since", since);
+            request = request.with(param::SINCE, since);
         }
         let most = if self.is_started { ENTRIES_MAX } else { 100 };
         let listed = client.list::<LogEntry>(&request, most).await?.items;

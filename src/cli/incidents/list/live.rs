@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::incident::Incident;
 
 use super::Args;
@@ -27,6 +29,10 @@ pub(super) struct ListFilter {
     urgency: Option<String>,
     /// Ids.
     pub(super) services: Vec<String>,
+    /// IDs, or `none`.
+    pub(super) priorities: Vec<String>,
+    /// Only this user's incidents.
+    pub(super) user: Option<String>,
     held: bool,
     key: Option<String>,
     since: Option<Timestamp>,
@@ -45,6 +51,8 @@ impl ListFilter {
             statuses: statuses.into_iter().map(str::to_owned).collect(),
             urgency: args.urgency.clone(),
             services: Vec::new(),
+            priorities: Vec::new(),
+            user: None,
             held: args.held,
             key: args.dedup_key.clone(),
             since,
@@ -52,10 +60,17 @@ impl ListFilter {
         }
     }
 
+    pub(super) fn has_priority(&self, incident: &Incident) -> bool {
+        let id = incident.priority.as_ref().map_or("none", |priority| &priority.head.id);
+        self.priorities.is_empty() || self.priorities.iter().any(|wanted| wanted == id)
+    }
+
     fn matches(&self, incident: &Incident) -> bool {
         let since = || Timestamp::parse(&incident.created_at);
         self.statuses.iter().any(|status| status == incident.status.as_str())
             && self.held == incident.hold.is_some()
+            && self.has_priority(incident)
+            && self.user.as_ref().is_none_or(|user| incident.involves(user))
             && self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
             && (self.services.is_empty() || self.services.contains(&incident.service.id))
             && (self.key.is_none() || self.key == incident.incident_key)
@@ -69,18 +84,22 @@ struct List(BTreeMap<Reverse<u64>, Typed<Incident>>);
 
 impl List {
     /// Updates an incident; returns whether that changes the list. One that was listed for a reason that only the
-    /// server knows (the key of a further alert) stays while nothing else excludes it.
+    /// server knows (the key of a further alert, or a handoff) stays while nothing else excludes it.
     fn observe(&mut self, incident: Typed<Incident>, wanted: &ListFilter) -> bool {
         let number = Reverse(incident.incident_number);
-        let keyless = ListFilter { key: None, ..wanted.clone() };
         let known = self.0.get(&number);
+        let was_own = |user: &String| known.is_some_and(|known| known.involves(user));
+        let user = wanted.user.clone().filter(|user| was_own(user) && incident.resolved_at.is_none());
+        let keyless = ListFilter { key: None, user, ..wanted.clone() };
         let takes = wanted.matches(&incident) || (known.is_some() && keyless.matches(&incident));
         match (takes, known) {
             (true, Some(known)) if *known == incident => false,
             (true, _) => {
                 self.0.insert(number, incident);
-                while self.0.len() > wanted.limit {
-                    self.0.pop_last();
+                if self.0.len() > wanted.limit {
+                    let least_important =
+                        self.0.iter().max_by_key(|(_, incident)| incident.rank()).map(|(number, _)| *number);
+                    self.0.remove(&least_important.unwrap_or(number));
                 }
                 true
             }
@@ -97,7 +116,7 @@ impl List {
 pub(super) async fn run(
     session: &mut Session,
     client: &Client,
-    request: &Request,
+    request: &Call<Paged<Incident>>,
     wanted: ListFilter,
 ) -> anyhow::Result<Exit> {
     let mut changes =
@@ -151,7 +170,7 @@ impl LiveList {
         &mut self,
         session: &mut Session,
         client: &Client,
-        request: &Request,
+        request: &Call<Paged<Incident>>,
         news: Update,
     ) -> anyhow::Result<bool> {
         match news {
@@ -180,7 +199,8 @@ impl LiveList {
             Update::Connection(change) => {
                 let text = change.text(session.now());
                 if session.out.can_redraw() {
-                    let is_online = matches!(change, ConnectionChange::Online { .. });
+                    let is_online =
+                        matches!(change, ConnectionChange::Online { .. } | ConnectionChange::DatabaseBack);
                     self.footer = (!is_online).then_some(text);
                     return Ok(true);
                 }
@@ -216,7 +236,8 @@ impl LiveList {
 
     fn draw(&self, session: &mut Session) -> anyhow::Result<()> {
         let now = session.now();
-        let items: Vec<_> = self.list.0.values().cloned().collect();
+        let mut items: Vec<_> = self.list.0.values().cloned().collect();
+        items.sort_by_key(|incident| incident.rank());
         let count = match items.len() {
             0 => "no incidents".to_owned(),
             count => view::count_of(count, "incident"),
@@ -225,7 +246,8 @@ impl LiveList {
             Some(footer) => format!("{count}; {footer}"),
             None => format!("{count} at {}", time_args::local_time(now, now)),
         };
-        session.out.redraw(&items, &view::INCIDENT_COLUMNS, &below, now)?;
+        let columns = view::list_columns(&session.out.time_format(now));
+        session.out.redraw(&items, &columns, &below, now)?;
         Ok(())
     }
 }
@@ -242,6 +264,8 @@ mod tests {
             statuses: vec!["triggered".to_owned(), "acknowledged".to_owned()],
             urgency: Some("high".to_owned()),
             services: vec!["PS".to_owned()],
+            priorities: Vec::new(),
+            user: None,
             held: false,
             key: Some("k".to_owned()),
             since: Timestamp::parse("2026-01-05T07:00:00Z"),

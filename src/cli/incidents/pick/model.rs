@@ -24,7 +24,10 @@ impl Row {
             number: incident.incident_number,
             status: clean(incident.status.as_str()),
             service: clean(incident.service.name()),
-            title: clean(&incident.title),
+            title: clean(&match &incident.priority {
+                Some(priority) => format!("[{}] {}", priority.name, incident.title),
+                None => incident.title.clone(),
+            }),
         };
         let key = clean(incident.incident_key.as_deref().unwrap_or_default());
         (format!("#{} {} {} {} {key}", row.number, row.status, row.service, row.title), row)

@@ -81,9 +81,9 @@ fn keys(model: &Model) -> String {
             0 => String::new(),
             marked => format!(", {marked} marked"),
         };
-        format!("{count}{marked} · Enter takes, Space marks, Ctrl-A all, Esc leaves; type to search")
+        format!("{count}{marked} · Enter selects, Space marks, Ctrl-A all, Esc cancels; type to search")
     } else {
-        format!("{count} · Enter takes, Esc leaves; type to search")
+        format!("{count} · Enter selects, Esc cancels; type to search")
     }
 }
 
@@ -110,7 +110,7 @@ mod tests {
                 "  [x] #14  triggered     database  disk full on db-1",
                 "> [ ] #13  acknowledged  checkout  31 % of payments are declined",
                 "  [ ] #12  triggered     search    index is behind",
-                "3 of 3, 1 marked · Enter takes, Space marks, Ctrl-A all, Esc leaves; t",
+                "3 of 3, 1 marked · Enter selects, Space marks, Ctrl-A all, Esc cancels",
             ]
         );
     }
@@ -124,7 +124,7 @@ mod tests {
                 "> #13  acknowledged  checkout  31 % of payments are declined",
                 "",
                 "",
-                "1 of 3 · Enter takes, Esc leaves; type to search",
+                "1 of 3 · Enter selects, Esc cancels; type to search",
             ]
         );
         assert_eq!(drawn(&after(false, "pay!").0, 60, 3)[1], "  no matches");

@@ -48,7 +48,7 @@ impl Jobs {
     pub(super) fn add(&mut self, incident: &Typed<Incident>) -> Result<(), String> {
         let job = Job::of(incident);
         if self.waiting.len() >= WAITING {
-            return Err(format!("{}: the command is skipped: {WAITING} are waiting", job.name));
+            return Err(format!("{}: command skipped because {WAITING} are already queued", job.name));
         }
         self.waiting.push_back(job);
         self.start();
@@ -79,7 +79,7 @@ impl Jobs {
             let (command, limit, clock) = (self.command.clone(), self.limit, self.clock.clone());
             self.running.spawn(async move {
                 let failure = job.run(&command, limit, &clock).await.err()?;
-                Some(format!("{}: the command failed: {failure}", job.name))
+                Some(format!("{}: command failed: {failure}", job.name))
             });
         }
     }
@@ -132,7 +132,7 @@ impl Job {
         let ended = within(&**clock, limit, work).await;
         let Some(ended) = ended else {
             drop(group);
-            return Err(format!("it exceeded {} s and was killed", limit.as_secs()));
+            return Err(format!("timed out after {}s and was killed", limit.as_secs()));
         };
         let status: ExitStatus = ended.map_err(|error| error.to_string())?;
         group.release();

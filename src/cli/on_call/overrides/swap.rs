@@ -1,13 +1,13 @@
 //! `pd override swap`: two users exchange a turn each.
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request};
+use pd_client::Client;
+use pd_wire::endpoints;
+use pd_wire::param;
 use pd_wire::rest::analysis::Period;
 use pd_wire::rest::schedule::{OverridesCreate, Schedule};
 use pd_wire::rest::user::User;
-use serde_json::json;
 
 use super::{ScheduleZoneArgs, new_override};
 use crate::dry_run::DryRun;
@@ -15,33 +15,34 @@ use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
+use crate::time_args;
 
 const EXAMPLES: &str = "\
 Examples:
-  Your present or next shift for Bob's:
+  Swap your current or next shift with Bob's:
   $ pd override swap primary --with bob
   $ pd override swap primary --user ann --on 2027-12-24 --with bob --their 2027-12-31 --dry-run";
 
-/// Swap a turn with somebody
+/// Swap shifts with another user
 ///
-/// Creates an override for each shift of the two turns, or none. Of a turn that has begun, the rest is swapped. `pd undo`
-/// takes it back.
+/// Atomically creates overrides for both users' shifts. If a shift has already started, only the remainder is swapped.
+/// Run `pd undo` to revert the swap.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Swap {
-    /// Schedule, by name or id
+    /// Schedule name or ID
     #[arg(value_name = "SCHEDULE")]
     schedule: String,
-    /// User who gives a shift away
+    /// User giving up a shift
     #[arg(long, value_name = "USER", default_value = "me")]
     user: String,
-    /// Their shift at this time, or else the next
+    /// Give up the shift that covers this time, or else the next shift
     #[arg(long, value_name = "TIME", default_value = "now")]
     on: String,
-    /// User who takes it
+    /// User to swap with
     #[arg(long, value_name = "USER")]
     with: String,
-    /// That user's shift at this time, or else the next [default: their next after the first]
+    /// Take the other user's shift that covers this time, or else their next [default: their next shift after yours]
     #[arg(long, value_name = "TIME")]
     their: Option<String>,
     #[command(flatten)]
@@ -53,58 +54,66 @@ pub(super) struct Swap {
 pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exit> {
     let (client, now) = (session.client().await?, session.now());
     let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
-    let (clock, path) = (args.clock.clock(&schedule, now)?, format!("/schedules/{}", &schedule.head.id));
+    let mut zones = args.clock.zones(&schedule, now)?;
     let (one, other) = (
         lookup::find_as::<User>(&client, Kind::User, &args.user).await?,
         lookup::find_as::<User>(&client, Kind::User, &args.with).await?,
     );
     if one.head.id == other.head.id {
-        return Err(
-            CliError::usage("both shifts are of the same user", "name somebody else with --with").into()
-        );
+        return Err(CliError::usage(
+            "both shifts belong to the same user",
+            "pass a different user to --with",
+        )
+        .into());
     }
-    let first = turn(&client, &path, &one, clock.parse_start(&args.on)?).await?;
+    let [on, their] = zones.parse(session, |clock| {
+        let on = clock.parse_start(&args.on)?;
+        Ok([on, args.their.as_ref().map_or(Ok(on), |typed| clock.parse_start(typed))?])
+    })?;
+    let first = turn(&client, &schedule.head.id, &one, on).await?;
     let first_end = first.last().map_or(now, |(_, end)| *end);
-    let their = args.their.map_or(Ok(first_end), |typed| clock.parse_start(&typed))?;
-    let second = turn(&client, &path, &other, their).await?;
+    let their = if args.their.is_some() { their } else { first_end };
+    let second = turn(&client, &schedule.head.id, &other, their).await?;
     let (mut overrides, mut lines) = (Vec::new(), String::new());
     for (user, (start, end)) in
         first.into_iter().map(|it| (&other, it)).chain(second.into_iter().map(|it| (&one, it)))
     {
         overrides.push(new_override(user, start, end));
-        lines += &format!("\n  {} {}", escape(&user.name), clock.format_span(start, end));
+        lines += &format!("\n  {} {}", escape(&user.name), zones.format_span(start, end));
     }
     let body = OverridesCreate { one: None, many: Some(overrides) };
+    super::preview_overrides(session, &client, &schedule.head.id, body.clone()).await;
     if let Some(exit) = args.dry.report(session, "swap", &body, &format!("put on call:{lines}"))? {
         return Ok(exit);
     }
-    client
-        .send(
-            &Request::command(Method::POST, format!("{path}/swaps"), json!(body))
-                .with_key(session.fresh_key()),
-        )
-        .await?;
-    session.out.object("swap", &body, |_| format!("swapped; on call are:{lines}"), now)?;
+    client.execute(endpoints::SWAP_SHIFTS.send_to(&schedule.head.id, body.clone())).await?;
+    session.out.object("swap", &body, |_| format!("swapped shifts; new assignments:{lines}"), now)?;
     Ok(Exit::Ok)
 }
 
 /// The shifts of the user's turn at this time, or of the next.
 async fn turn(
     client: &Client,
-    path: &str,
+    schedule: &str,
     user: &User,
     at: Timestamp,
 ) -> anyhow::Result<Vec<(Timestamp, Timestamp)>> {
-    let request = Request::get(format!("{path}/turn")).with("user_id", &user.head.id).with("at", at.to_iso());
+    let request = endpoints::GET_NEXT_SHIFT
+        .call_at(schedule)
+        .with(param::USER_ID, &user.head.id)
+        .with(param::AT, at.to_iso());
     let shifts = client.many::<Period>(&request).await?;
     let shifts: Vec<_> =
         shifts.iter().filter_map(|it| Timestamp::parse(&it.start).zip(Timestamp::parse(&it.end))).collect();
     if shifts.is_empty() {
-        let message =
-            format!("{} has no shift to swap in the 90 days from {}", escape(&user.name), at.to_iso());
+        let message = format!(
+            "{} has no shift to swap in the 90 days from {}",
+            escape(&user.name),
+            time_args::zoned_time(&at.to_iso())
+        );
         return Err(CliError::not_found(
             message,
-            "`pd override create` covers a shift without one in return",
+            "use `pd override create` to cover a shift without swapping",
         )
         .into());
     }

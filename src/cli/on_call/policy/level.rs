@@ -7,10 +7,12 @@ use pd_client::Client;
 use pd_import::layers::length;
 use pd_wire::configuration::{Level, Policy, Target};
 
+use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
 use crate::edit::Found;
 use crate::error::{CliError, Exit};
 use crate::lookup;
+use crate::output::escape;
 use crate::session::Session;
 use crate::time_args;
 
@@ -18,31 +20,31 @@ use crate::time_args;
 pub(super) enum Command {
     /// Add a level
     #[command(
-        after_long_help = "Examples:\n  $ pd policy level add ops ann,bob --wait 10m\n  $ pd policy level add ops secondary --at 2"
+        after_long_help = "Examples:\n  $ pd policy level add ops ann,bob --wait 10m\n  $ pd policy level add ops secondary --at 2\n  $ pd policy level add ops team/ops"
     )]
     Add {
         #[command(flatten)]
         of: Of,
-        /// Its schedules and users, with commas
+        /// Schedules, users and teams to page (comma-separated; `team/NAME` selects a team)
         #[arg(value_name = "SCHEDULE|USER", value_delimiter = ',', required = true)]
         targets: Vec<String>,
-        /// Its number [default: after the last]
+        /// Position of the new level [default: last]
         #[arg(long, value_name = "NUMBER")]
         at: Option<usize>,
         #[command(flatten)]
         settings: Settings,
     },
-    /// Change a level
+    /// Update a level
     #[command(after_long_help = "Examples:\n  $ pd policy level set ops 2 --add hana --remove bob --wait 5m")]
     Set {
         #[command(flatten)]
         of: Of,
-        /// Its number
+        /// Level number
         number: usize,
-        /// Schedules and users that it pages, too, with commas
+        /// Schedules, users and teams to add (comma-separated)
         #[arg(long, value_name = "SCHEDULE|USER", value_delimiter = ',')]
         add: Vec<String>,
-        /// Those that it pages no longer
+        /// Schedules, users and teams to remove (comma-separated)
         #[arg(long, value_name = "SCHEDULE|USER", value_delimiter = ',')]
         remove: Vec<String>,
         #[command(flatten)]
@@ -53,14 +55,16 @@ pub(super) enum Command {
     Remove {
         #[command(flatten)]
         of: Of,
-        /// Its number
+        /// Level number
         number: usize,
+        #[command(flatten)]
+        confirmation: Confirmation,
     },
 }
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Of {
-    /// Escalation policy, by name or id
+    /// Escalation policy name or ID
     #[arg(value_name = "POLICY")]
     policy: String,
     #[command(flatten)]
@@ -69,13 +73,13 @@ pub(super) struct Of {
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Settings {
-    /// How long it has to acknowledge [default for a new one: 15m]
+    /// Time to wait for an acknowledgment before escalating [default for a new level: 15m]
     #[arg(long, value_name = "DURATION", value_parser = time_args::length)]
     wait: Option<Duration>,
-    /// Whether it pages one at a time, each time the next
+    /// Page targets round-robin
     #[arg(long, value_name = "yes|no", value_parser = clap::builder::BoolishValueParser::new(), hide_possible_values = true)]
     round_robin: Option<bool>,
-    /// All team channels in which it posts, with commas
+    /// Team channels to post to, replacing the current list (comma-separated)
     #[arg(long, value_name = "TEAM_CHANNEL", value_delimiter = ',')]
     channel: Vec<String>,
 }
@@ -101,8 +105,8 @@ pub(super) async fn run(session: &mut Session, command: Command) -> anyhow::Resu
             for target in targets(&client, &remove).await? {
                 let missing = || {
                     CliError::not_found(
-                        format!("level {number} does not name all of these"),
-                        "`pd policy show` has its targets",
+                        format!("cannot remove a target that is not on level {number}"),
+                        "run `pd policy show` to list its targets",
                     )
                 };
                 level.targets.remove(level.targets.iter().position(|it| *it == target).ok_or_else(missing)?);
@@ -114,13 +118,21 @@ pub(super) async fn run(session: &mut Session, command: Command) -> anyhow::Resu
             }
             settings.change(level, &client).await?;
         }
-        Command::Remove { number, .. } => _ = levels.remove(index(number, count)?),
+        Command::Remove { number, confirmation, .. } => {
+            levels.remove(index(number, count)?);
+            if !dry.is_set() {
+                confirmation
+                    .ask(session, &format!("remove level {number} of {}", escape(&policy.new.name)))?;
+            }
+        }
     }
     policy.save(session, &client, dry).await
 }
 
 fn index(number: usize, count: usize) -> Result<usize, CliError> {
-    let missing = || CliError::not_found(format!("there is no level {number}"), format!("give 1 to {count}"));
+    let missing = || {
+        CliError::not_found(format!("level {number} not found"), format!("use a number from 1 to {count}"))
+    };
     number.checked_sub(1).filter(|index| *index < count).ok_or_else(missing)
 }
 
@@ -131,6 +143,7 @@ pub(super) async fn targets(client: &Client, names: &[String]) -> anyhow::Result
         targets.push(Target {
             user: it.email.clone(),
             schedule: it.name.clone().filter(|_| kind == Kind::Schedule),
+            team: it.name.clone().filter(|_| kind == Kind::Team),
         });
     }
     Ok(targets)

@@ -1,6 +1,7 @@
 //! `pd report promise`: how well the server has kept its promise.
 
-use pd_client::{Client, Request};
+use pd_client::Client;
+use pd_wire::endpoints;
 use pd_wire::rest::report::{Miss, Promise};
 
 use super::{Period, TIMEOUTS};
@@ -12,36 +13,40 @@ use crate::session::Session;
 const AIM: f64 = 0.9999;
 
 pub(super) async fn run(session: &mut Session, client: &Client, period: Period) -> anyhow::Result<Exit> {
-    let request = period.add_to(session, Request::get("/reports/promise"))?;
+    let request = period.add_to(session, endpoints::REPORT_SLO.call())?;
     let promise = client.with_timeouts(TIMEOUTS).one::<Promise>(&request).await?;
     let now = session.now();
     session.out.allow_pager();
     session.out.object("promise", &promise, |times| describe(&promise, times), now)?;
-    promise.notes.iter().for_each(|note| session.out.note(&escape(note)));
+    super::print_notes(session, &promise.notes);
     Ok(Exit::Ok)
 }
 
 fn describe(promise: &Promise, times: &TimeFormat) -> String {
     let aim = match promise.in_time_share {
-        Some(share) if share < AIM => Tone::Bad.paint("; below the aim of 99.99 %"),
-        Some(_) => Tone::Good.paint("; the aim of 99.99 % is met"),
+        Some(share) if share < AIM => Tone::Bad.paint("; below the 99.99% target"),
+        Some(_) => Tone::Good.paint("; meets the 99.99% target"),
         None => String::new(),
     };
     let (accepted, refused) = (promise.events_accepted, promise.events_refused);
     let (in_time, pages) = (promise.pages_in_time, promise.urgent_first_pages);
+    let caveat = if promise.counts_incomplete { "; may be incomplete due to an outage" } else { "" };
     let mut lines = vec![
-        format!("from {} to {}", escape(&promise.since), escape(&promise.until)),
+        format!("from {} to {}", times.date(&promise.since), times.date(&promise.until)),
         format!(
-            "events accepted                {}  {accepted} of {}",
+            "events accepted                      {}  {accepted} of {}{caveat}",
             percent(promise.accepted_share),
             accepted + refused
         ),
         format!(
-            "urgent first pages within 5 s  {}  {in_time} of {pages}{aim}",
+            "first high-urgency pages within 5s   {}  {in_time} of {pages}{aim}",
             percent(promise.in_time_share)
         ),
-        format!("server away                    {:>9}", time(promise.away_seconds)),
+        format!("downtime                             {:>9}", time(promise.away_seconds)),
     ];
+    if promise.outage_pages > 0 {
+        lines.push(format!("outage pages                         {:>9}", promise.outage_pages));
+    }
     lines.extend((!promise.misses.is_empty()).then(String::new));
     lines.extend(promise.misses.iter().map(|miss| describe_miss(miss, times)));
     lines.join("\n")
@@ -52,10 +57,10 @@ fn describe_miss(miss: &Miss, times: &TimeFormat) -> String {
     format!("{}  {}{lasted}: {}", times.show(&miss.at), escape(&miss.summary), escape(&miss.cause))
 }
 
-/// Rounded down, so that a miss never shows as 100 %.
+/// Rounded down, so that a miss never shows as 100%.
 fn percent(share: Option<f64>) -> String {
     let text = share
-        .map_or_else(|| "none".to_owned(), |share| format!("{:.3} %", (share * 100_000.0).floor() / 1000.0));
+        .map_or_else(|| "none".to_owned(), |share| format!("{:.3}%", (share * 100_000.0).floor() / 1000.0));
     format!("{text:>9}")
 }
 
@@ -74,6 +79,6 @@ mod tests {
     #[test]
     fn a_miss_never_shows_as_all() {
         let shown = [Some(1.0), Some(0.999_999_9), Some(0.5), None].map(percent);
-        assert_eq!(shown.each_ref().map(|it| it.trim()), ["100.000 %", "99.999 %", "50.000 %", "none"]);
+        assert_eq!(shown.each_ref().map(|it| it.trim()), ["100.000%", "99.999%", "50.000%", "none"]);
     }
 }

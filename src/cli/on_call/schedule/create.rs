@@ -8,6 +8,7 @@ use pd_import::layers::{DAY, HOUR, WEEK, length, restriction};
 use pd_wire::configuration::{Configuration, Layer, Restriction, Schedule};
 
 use crate::configuration::{apply, export};
+use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::lookup;
@@ -29,7 +30,7 @@ pub(super) struct Create {
     name: String,
     #[command(flatten)]
     rotation: Rotation,
-    /// Team that owns it
+    /// Owning team
     #[arg(long, value_name = "TEAM")]
     team: Vec<String>,
     #[command(flatten)]
@@ -40,7 +41,7 @@ pub(super) struct Create {
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum LayerCommand {
-    /// Add a layer, which wins over the others while it serves
+    /// Add a layer that takes precedence over the existing ones
     #[command(
         after_long_help = "Examples:\n  $ pd schedule layer add primary weekends --weekly cleo,dan --days sat,sun\n  \
                            $ pd schedule layer add sun asia --weekly eva,fen --hours 8-20 --zone Asia/Singapore"
@@ -50,19 +51,24 @@ pub(super) enum LayerCommand {
         named: NamedLayer,
         #[command(flatten)]
         rotation: Rotation,
-        /// Time zone of its days, hours and handoffs [default: the schedule's]
+        /// Time zone for the layer's days, hours and handoffs [default: the schedule's time zone]
         #[arg(long, value_name = "ZONE")]
         zone: Option<String>,
     },
     Set(super::layer::Set),
     /// End a layer now
     #[command(after_long_help = "Examples:\n  $ pd schedule layer remove primary weekends --dry-run")]
-    Remove(NamedLayer),
+    Remove {
+        #[command(flatten)]
+        named: NamedLayer,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
 }
 
 #[derive(Debug, clap::Args)]
 pub(super) struct NamedLayer {
-    /// Schedule, by name or id
+    /// Schedule name or ID
     #[arg(value_name = "SCHEDULE")]
     schedule: String,
     /// Name of the layer
@@ -74,28 +80,29 @@ pub(super) struct NamedLayer {
 #[derive(Debug, clap::Args)]
 #[command(group(clap::ArgGroup::new("turn").required(true)))]
 pub(super) struct Rotation {
-    /// Users who take turns by the week, with commas
+    /// Rotate these users weekly (comma-separated)
     #[arg(long, value_name = "USER", value_delimiter = ',', group = "turn")]
     weekly: Vec<String>,
-    /// The same by the day
+    /// Rotate these users daily
     #[arg(long, value_name = "USER", value_delimiter = ',', group = "turn")]
     daily: Vec<String>,
-    /// The same by Monday to Friday; a weekend goes with its Friday
+    /// Rotate these users every weekday; Friday's shift includes the weekend
     #[arg(long, value_name = "USER", value_delimiter = ',', group = "turn")]
     working_days: Vec<String>,
-    /// The same by the hour
+    /// Rotate these users hourly
     #[arg(long, value_name = "USER", value_delimiter = ',', group = "turn")]
     hourly: Vec<String>,
-    /// Weeks, days or hours of a turn
+    /// Shift length in weeks, days or hours
     #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=366))]
     every: u64,
-    /// Handoff; the first user's turn began at the last such time [default: when --days and --hours begin, else Monday 09:00]
+    /// Handoff time; the first user's shift starts at its most recent occurrence [default: start of --days and --hours,
+    /// or Monday 09:00]
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
-    /// Serve only on these days: mon-fri, or sat,sun
+    /// Restrict the layer to these days, such as mon-fri or sat,sun
     #[arg(long, value_name = "DAYS")]
     days: Option<String>,
-    /// Serve only at these hours: 09:00-17:00
+    /// Restrict the layer to these hours, such as 09:00-17:00
     #[arg(long, value_name = "HOURS")]
     hours: Option<String>,
 }
@@ -116,7 +123,7 @@ pub(super) async fn create(session: &mut Session, args: Create) -> anyhow::Resul
 pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyhow::Result<Exit> {
     let named = match &command {
         LayerCommand::Set(set) => return super::layer::set(session, set).await,
-        LayerCommand::Add { named, .. } | LayerCommand::Remove(named) => named,
+        LayerCommand::Add { named, .. } | LayerCommand::Remove { named, .. } => named,
     };
     let client = session.client().await?;
     let found = lookup::find(&client, Kind::Schedule, &named.schedule).await?;
@@ -126,8 +133,8 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
         .into_iter()
         .flatten()
         .find(|it| found.name.as_ref() == Some(&it.name));
-    let mut schedule = schedule.ok_or_else(|| CliError::failed("the schedule was deleted just now"))?;
-    let (name, hint) = (escape(&named.name), "`pd schedule show` has its layers");
+    let mut schedule = schedule.ok_or_else(|| CliError::failed("the schedule no longer exists"))?;
+    let (name, hint) = (escape(&named.name), "run `pd schedule show` to list the layers");
     match (&command, schedule.layers.iter().position(|it| it.name.eq_ignore_ascii_case(&named.name))) {
         (LayerCommand::Add { rotation, zone, .. }, None) => {
             let clock = WallClock::of(zone.as_deref(), Some(&schedule.time_zone), session.now())?;
@@ -135,13 +142,16 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
             let layer = rotation.layer(&client, &clock).await?;
             schedule.layers.push(Layer { name: named.name.clone(), time_zone, ..layer });
         }
-        (LayerCommand::Remove(_), Some(_)) => {
+        (LayerCommand::Remove { confirmation, .. }, Some(_)) => {
+            if !named.dry.is_set() {
+                confirmation.ask(session, &format!("remove layer {name} from {}", escape(&schedule.name)))?;
+            }
             schedule.layers.retain(|it| !it.name.eq_ignore_ascii_case(&named.name))
         }
         (_, Some(_)) => {
-            return Err(CliError::usage(format!("the layer `{name}` exists already"), hint).into());
+            return Err(CliError::usage(format!("layer `{name}` already exists"), hint).into());
         }
-        (_, None) => return Err(CliError::not_found(format!("no layer is called `{name}`"), hint).into()),
+        (_, None) => return Err(CliError::not_found(format!("layer `{name}` not found"), hint).into()),
     }
     save(session, &client, schedule, named.dry).await
 }
@@ -202,7 +212,7 @@ impl Rotation {
         let day = |name: &str| {
             maintenance::day(name.trim())
                 .map(u64::from)
-                .map_err(|hint| CliError::usage(format!("`{}` is no day", escape(name)), hint))
+                .map_err(|hint| CliError::usage(format!("invalid weekday `{}`", escape(name)), hint))
         };
         let mut all = Vec::new();
         for part in days.split(',') {

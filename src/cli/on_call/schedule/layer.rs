@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request};
+use pd_client::Client;
 use pd_wire::configuration::{Layer, Schedule};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::shifts::RotationUpdate;
-use serde_json::json;
 
 use super::create::Rotation;
 use crate::dry_run::DryRun;
@@ -21,45 +20,48 @@ use crate::lookup;
 use crate::on_call::effect::Consent;
 use crate::output::escape;
 use crate::session::Session;
-use crate::time_args::WallClock;
+use crate::time_args::{WallClock, ZoneChoice};
 
 const EXAMPLES: &str = "\
 Examples:
-  Whoever is on call stays; Hana's turn comes after everybody else's next:
+  Add Hana at the end of the rotation and remove Bob, without changing who is on call now:
   $ pd schedule layer set primary --add hana --remove bob
 
-  Days instead of weeks from Monday on, beginning with Ann:
+  Remove Bob from February on:
+  $ pd schedule layer set primary --remove bob --from 'feb 1'
+
+  Switch to a daily rotation on Monday, starting with Ann:
   $ pd schedule layer set primary --daily ann,bob,cleo --from 'monday 9:00' --dry-run";
 
-/// Change the users or the rhythm of a layer
+/// Change a layer's users or rotation
 ///
-/// Past shifts stay as they were served, and everybody whose shifts change is told. A new rhythm replaces the old one with its
-/// days and hours.
+/// Past shifts are not changed, and everyone whose shifts change is notified. A new rotation replaces the old one,
+/// including its day and hour restrictions.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES, mut_group("turn", |turn| turn.required(false)))]
 #[command(group(clap::ArgGroup::new("users").multiple(true).conflicts_with("turn")))]
-#[command(group(clap::ArgGroup::new("rhythm").multiple(true).args(["every", "at", "days", "hours", "from", "zone"]).requires("turn")))]
+#[command(group(clap::ArgGroup::new("rhythm").multiple(true).args(["every", "at", "days", "hours"]).requires("turn")))]
 pub(crate) struct Set {
-    /// Schedule, by name or id
+    /// Schedule name or ID
     #[arg(value_name = "SCHEDULE")]
     schedule: String,
-    /// Name of the layer [default: the only one]
+    /// Layer name (optional if the schedule has only one layer)
     layer: Option<String>,
-    /// Users who join, with commas
+    /// Users to add (comma-separated)
     #[arg(long, value_name = "USER", value_delimiter = ',', group = "users")]
     add: Vec<String>,
-    /// Users who leave; those after them move up
+    /// Users to remove; later users move up in the rotation
     #[arg(long, value_name = "USER", value_delimiter = ',', group = "users")]
     remove: Vec<String>,
-    /// All users, in the order in which they follow each other
+    /// All users, in rotation order
     #[arg(long, value_name = "USER", value_delimiter = ',', group = "users")]
     order: Vec<String>,
     #[command(flatten)]
     rotation: Rotation,
-    /// When the new rhythm begins, with the turn of its first user [default: now]
+    /// When the change takes effect; a new rotation starts then with its first user [default: now]
     #[arg(long, value_name = "TIME")]
     from: Option<String>,
-    /// Time zone of its days, hours and handoffs [default: as before]
+    /// Time zone of --from, and of a new rotation's days, hours and handoffs [default: the layer's]
     #[arg(long, value_name = "ZONE")]
     zone: Option<String>,
     #[command(flatten)]
@@ -71,6 +73,11 @@ pub(super) async fn set(session: &mut Session, args: &Set) -> anyhow::Result<Exi
     if args.rotation.is_given() {
         return replace(session, &client, args).await;
     }
+    let changes_users = !(args.add.is_empty() && args.remove.is_empty() && args.order.is_empty());
+    if args.from.is_some() && !changes_users || args.zone.is_some() && args.from.is_none() {
+        let hint = "use --from with --add, --remove or --order; to change the time zone, specify a rotation such as --weekly";
+        return Err(CliError::usage("--from and --zone need a change to apply to", hint).into());
+    }
     let users = async |names: &[String]| -> anyhow::Result<Vec<_>> {
         let found = lookup::find_all(&client, Kind::User, names).await?;
         Ok(found.iter().map(|user| ReferenceInput::new(Kind::User, &user.head.id)).collect())
@@ -78,29 +85,60 @@ pub(super) async fn set(session: &mut Session, args: &Set) -> anyhow::Result<Exi
     let (order, add, remove) =
         (users(&args.order).await?, users(&args.add).await?, users(&args.remove).await?);
     let schedule = lookup::find(&client, Kind::Schedule, &args.schedule).await?;
-    let update = json!(One(RotationUpdate { layer: args.layer.clone(), order, add, remove }));
-    let request = Request::command(Method::PUT, format!("/schedules/{}/rotation", schedule.head.id), update);
-    let what = format!("the rotation of {}:", escape(schedule.display_name().unwrap_or_default()));
-    Consent { yes: true, dry: args.dry }.submit(session, &client, request, &what).await
+    let mut what = format!("rotation changes for {}", escape(schedule.display_name().unwrap_or_default()));
+    let mut from = None;
+    if let Some(typed) = &args.from {
+        let current = Found::<Schedule>::find(&client, &args.schedule).await?.new;
+        let place = find_layer(&current.layers, args)?;
+        let zone = current.layers[place].time_zone.as_deref().unwrap_or(&current.time_zone);
+        let (start, shown) = parse_from(session, args, typed, zone)?;
+        what += &format!(" from {shown}");
+        from = Some(start.to_iso());
+    }
+    let update = One(RotationUpdate { layer: args.layer.clone(), order, add, remove, from });
+    let request = endpoints::CHANGE_ROTATION.send_to(&schedule.head.id, update);
+    Consent { yes: true, dry: args.dry }.submit(session, &client, request, &format!("{what}:")).await
+}
+
+/// The position of the latest layer with the given name.
+fn find_layer(layers: &[Layer], args: &Set) -> anyhow::Result<usize> {
+    let is_named =
+        |layer: &Layer| args.layer.as_ref().is_none_or(|name| name.trim().eq_ignore_ascii_case(&layer.name));
+    let is_one = BTreeSet::from_iter(layers.iter().filter(|it| is_named(it)).map(|it| &it.name)).len() == 1;
+    layers.iter().rposition(is_named).filter(|_| is_one).ok_or_else(|| {
+        let names = Vec::from_iter(BTreeSet::from_iter(layers.iter().map(|it| escape(&it.name)))).join(", ");
+        CliError::usage("cannot determine which layer to change", format!("specify one of: {names}")).into()
+    })
+}
+
+/// The time of `--from`, and how it is shown. The past cannot be changed, so it is now at the earliest.
+fn parse_from(
+    session: &mut Session,
+    args: &Set,
+    typed: &str,
+    layer_zone: &str,
+) -> anyhow::Result<(Timestamp, String)> {
+    let now = session.now();
+    let mut zones = ZoneChoice::for_schedule(args.zone.as_deref(), layer_zone, now)?;
+    let [from] = zones.parse(session, |clock| Ok([clock.parse_start(typed)?.max(now)]))?;
+    Ok((from, zones.format(from)))
 }
 
 /// Ends the layer, and begins one of the same name.
 async fn replace(session: &mut Session, client: &Client, args: &Set) -> anyhow::Result<Exit> {
     let (mut found, now) = (Found::<Schedule>::find(client, &args.schedule).await?, session.now());
     let Schedule { layers, time_zone: own_zone, .. } = &mut found.new;
-    let is_named =
-        |layer: &Layer| args.layer.as_ref().is_none_or(|name| name.trim().eq_ignore_ascii_case(&layer.name));
-    let is_one = BTreeSet::from_iter(layers.iter().filter(|it| is_named(it)).map(|it| &it.name)).len() == 1;
-    let Some(place) = layers.iter().rposition(is_named).filter(|_| is_one) else {
-        let names = Vec::from_iter(BTreeSet::from_iter(layers.iter().map(|it| escape(&it.name)))).join(", ");
-        return Err(CliError::usage("which layer is meant?", format!("name one: {names}")).into());
-    };
+    let place = find_layer(layers, args)?;
     let zone = args.zone.as_deref().or(layers[place].time_zone.as_deref());
-    let from = args
-        .from
-        .as_ref()
-        .map(|typed| WallClock::of(zone, Some(own_zone), now)?.parse_start(typed))
-        .transpose()?;
+    let mut from = None;
+    if let Some(typed) = &args.from {
+        let (start, shown) =
+            parse_from(session, args, typed, layers[place].time_zone.as_deref().unwrap_or(own_zone))?;
+        if session.out.is_text() {
+            session.out.note(&format!("new rotation from {shown}"));
+        }
+        from = Some(start);
+    }
     let from = from.unwrap_or(now).max(now).whole_second();
     let clock = WallClock::of(zone, Some(own_zone), from.plus(Duration::from_secs(1)))?;
     let time_zone = Some(clock.zone_name()?.to_owned()).filter(|zone| zone != own_zone);
@@ -113,7 +151,7 @@ async fn replace(session: &mut Session, client: &Client, args: &Set) -> anyhow::
         old.end.clone_from(&new.start);
     }
     layers.insert(place + 1, new);
-    // What would only begin later never does.
-    layers.retain(|it| it.end.is_none() || time(&it.start) < time(&it.end));
+    // A layer that ends now is replaced in place, and one that would only have begun later never does.
+    layers.retain(|layer| time(&layer.end).is_none_or(|end| end > now && time(&layer.start) < Some(end)));
     found.save(session, client, args.dry).await
 }

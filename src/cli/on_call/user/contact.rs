@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use http::Method;
+use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
-use pd_client::{Client, Request, Typed};
-use pd_wire::rest::contact_card::ContactCard;
+use pd_client::{Client, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::endpoints;
 use pd_wire::rest::contact_method::{ContactHealth, ContactMethod, Verification};
+use pd_wire::rest::envelope::Many;
 use pd_wire::rest::envelope::One;
 use serde::Serialize;
-use serde_json::json;
 
 use super::describe_contact_method;
 use crate::error::Exit;
@@ -31,19 +32,20 @@ Examples:
   $ pd user test ann -o json
   $ pd user test ann --wait 5m
 
-Exit code: 0 if at least one message was sent, 1 if none was; with --wait, 0 only if one was answered.";
+Exits with code 0 if at least one test page was sent (with --wait, acknowledged), and 1 otherwise.";
 
-/// Send a test message by each contact method
+/// Send a test page to each of a user's contact methods
 ///
-/// It is as loud as an urgent page, and is answered like one. Prints what came of each message: sent, failed and why, or
-/// unconfirmed. At a new telephone number, chat or push address, the message has a code for `pd user verify`.
+/// A test page is as loud as a high-urgency page, and you acknowledge it the same way. Prints the result for each
+/// contact method: sent, failed (with the reason) or unconfirmed. For a new phone number, chat or push address, the
+/// message includes a code for `pd user verify`.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = TEST_EXAMPLES)]
 pub(crate) struct Test {
-    /// Name, e-mail address or id of the user [default: you]
+    /// User name, email or ID [default: you]
     #[arg(value_name = "USER")]
     pub(crate) user: Option<String>,
-    /// Wait so long for an answer, such as 5m
+    /// Wait up to this long for an acknowledgment, such as 5m
     #[arg(long, value_name = "DURATION", value_parser = length)]
     pub(crate) wait: Option<Duration>,
 }
@@ -53,14 +55,14 @@ Examples:
   $ pd user verify 123456
   $ pd user verify 123456 --user ann";
 
-/// Confirm a new contact method with the code sent there
+/// Verify a new contact method using the code sent to it
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = VERIFY_EXAMPLES)]
 pub(super) struct Verify {
-    /// Code in the message
+    /// Verification code
     #[arg(value_name = "CODE")]
     code: String,
-    /// User who got the code [default: you]
+    /// User who received the code [default: you]
     #[arg(long, value_name = "USER")]
     user: Option<String>,
 }
@@ -70,10 +72,10 @@ Examples:
   $ pd user card
   $ pd user card > pd.vcf";
 
-/// Print a contact card with the numbers of this server
+/// Print a contact card (vCard) for this server
 ///
-/// It has the telephone numbers and mail addresses that messages come from. Add it to the contacts of your telephone, and
-/// let that contact through at night.
+/// The card contains the phone numbers and email addresses that notifications come from. Add it to your phone's
+/// contacts and allow it to bypass Do Not Disturb.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = CARD_EXAMPLES)]
 pub(super) struct Card {}
@@ -107,11 +109,11 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
     session.out.check_columns(&COLUMNS)?;
     let client = session.client().await?;
     let user = lookup::id(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
-    let request = Request::command(Method::POST, format!("/users/{user}/test_messages"), json!({}));
+    let request = endpoints::SEND_TEST_PAGE.call_at(&user);
     let before = client.many::<ContactMethod>(&request.with_key(session.fresh_key())).await?;
     let mut open: Vec<_> = before.iter().collect();
     let began = session.clock().monotonic();
-    let list = Request::get(format!("/users/{user}/contact_methods"));
+    let list = endpoints::LIST_CONTACT_METHODS.call_at(&user);
     let mut results = Vec::new();
     while !open.is_empty() && session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
         session.clock().sleep(POLL_INTERVAL).await;
@@ -128,7 +130,7 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
         }
     }
     for method in open.into_iter().cloned() {
-        let reason = "no result within a minute; `pd user show` has it later".to_owned();
+        let reason = "no result after one minute; check later with `pd user show`".to_owned();
         results.push(report(session, TestResult { method, result: "pending".to_owned(), reason })?);
     }
     let is_sent = |tested: &TestResult| tested.result == "sent";
@@ -136,7 +138,7 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
         // Without it, the code would be tried for the token's user.
         let whose = if args.user.is_some() { format!(" --user {user}") } else { String::new() };
         session.out.note(&format!(
-            "confirm a new contact method with the code in its message: pd user verify CODE{whose}"
+            "to verify a new contact method, use the code sent to it: pd user verify CODE{whose}"
         ));
     }
     let mut has_passed = results.iter().any(is_sent);
@@ -148,11 +150,13 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
             let answered = TestResult { method, result: "answered".to_owned(), reason: String::new() };
             results.push(report(session, answered)?);
         } else {
-            session.out.note("the test was not answered in time");
+            session.out.note("the test page was not acknowledged in time");
         }
     } else if has_passed && session.out.is_text() {
-        let whose = escape(args.user.as_deref().unwrap_or("me"));
-        session.out.note(&format!("answer the test like a page; `pd user show '{whose}'` then says so"));
+        let whose = escape(&shell_quote(args.user.as_deref().unwrap_or("me")));
+        session
+            .out
+            .note(&format!("acknowledge the test like a real page, then check with `pd user show {whose}`"));
     }
     if !session.out.is_prose() {
         let now = session.now();
@@ -165,7 +169,7 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
 async fn first_answer(
     session: &Session,
     client: &Client,
-    list: &Request,
+    list: &Call<Many<ContactMethod>>,
     before: &[Typed<ContactMethod>],
     wait: Duration,
 ) -> anyhow::Result<Option<Typed<ContactMethod>>> {
@@ -202,22 +206,25 @@ fn report(session: &mut Session, tested: TestResult) -> anyhow::Result<TestResul
 pub(super) async fn verify(session: &mut Session, args: Verify) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let user = lookup::id(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
-    let body = json!(One(Verification { code: args.code }));
-    let request = Request::command(Method::POST, format!("/users/{user}/verifications"), body);
-    let method = client.one::<ContactMethod>(&request.with_key(session.fresh_key())).await?;
+    let body = One(Verification { code: args.code });
+    let request = endpoints::VERIFY_CONTACT_METHOD.send_to(&user, body);
+    let method = client.submit(request).await?;
     let now = session.now();
     session.out.object(
         "contact_method",
         &method,
-        |_| format!("confirmed {}", describe_contact_method(&method)),
+        |_| format!("verified {}", describe_contact_method(&method)),
         now,
     )?;
+    if method.health.sign_in_blocked {
+        session.out.note(&format!("this contact method {}", super::NO_SIGN_IN_CODES));
+    }
     Ok(Exit::Ok)
 }
 
 pub(super) async fn card(session: &mut Session, _: Card) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let card = client.one::<ContactCard>(&Request::get("/contact_card")).await?;
+    let card = client.one(&endpoints::GET_CONTACT_CARD.call()).await?;
     if !session.out.is_prose() {
         let now = session.now();
         session.out.object("contact_card", &card, |_| String::new(), now)?;
@@ -225,9 +232,9 @@ pub(super) async fn card(session: &mut Session, _: Card) -> anyhow::Result<Exit>
     }
     session.out.write_foreign(card.vcard.as_bytes())?;
     if card.senders.is_empty() {
-        session.out.note("no provider with a telephone number or a mail address is configured");
+        session.out.note("no configured provider has a phone number or email address");
     } else {
-        session.out.note(&format!("on your telephone, open {}", escape(&card.url)));
+        session.out.note(&format!("on your phone, open {}", escape(&card.url)));
     }
     Ok(Exit::Ok)
 }

@@ -7,6 +7,7 @@ use pd_wire::configuration::{Configuration, ContactMethod, DurationValue, Notifi
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
+use crate::grammar;
 use crate::lookup;
 use crate::session::Session;
 use crate::time_args::ZoneArgs;
@@ -18,23 +19,24 @@ Examples:
 
 /// Create a user
 ///
-/// Every page comes by e-mail. An urgent one also comes by ntfy and SMS at once, and by a call after two minutes.
+/// All pages are sent by email. High-urgency pages are also sent immediately by ntfy and SMS, followed by a voice call
+/// after two minutes.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Create {
-    /// E-mail address
+    /// Email address
     email: String,
-    /// Name [default: from the address]
+    /// Display name [default: derived from the email address]
     #[arg(long)]
     name: Option<String>,
-    /// Telephone number with its country code, for SMS and calls
+    /// Phone number with country code, for SMS and voice calls
     #[arg(long, value_name = "NUMBER")]
     phone: Option<String>,
-    /// Topic of the app ntfy
+    /// URL of the ntfy topic
     #[arg(long, value_name = "URL")]
     ntfy: Option<String>,
-    /// owner, admin, user, limited_user or observer [default: user]
-    #[arg(long)]
+    /// Role: owner, admin, user, limited_user (or responder), observer [default: user]
+    #[arg(long, value_parser = grammar::any_role())]
     role: Option<String>,
     #[command(flatten)]
     zone: ZoneArgs,
@@ -72,7 +74,8 @@ pub(crate) fn new_user(typed: &str, zone: &str) -> anyhow::Result<User> {
 
 pub(crate) fn add_wakers(user: &mut User, phone: Option<&str>, ntfy: Option<&str>) {
     for (kind, address, delay) in [("ntfy", ntfy, None), ("sms", phone, None), ("phone", phone, Some("2m"))] {
-        if let Some(address) = address {
+        // Scripts pass an empty variable for someone who has no phone.
+        if let Some(address) = address.filter(|address| !address.trim().is_empty()) {
             page_by(user, kind, address, "high", delay);
         }
     }

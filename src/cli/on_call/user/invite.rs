@@ -1,18 +1,19 @@
 //! `pd user invite` and `pd user login`: links and codes that sign a user in once.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Client, Request};
+use pd_client::{Client, Typed};
 use pd_wire::configuration::{Configuration, Member};
 use pd_wire::rest::sign_in::SignInCode;
 use pd_wire::rest::user::User;
+use pd_wire::{endpoints, param};
 use qrcodegen::{QrCode, QrCodeEcc};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::create::new_user;
 use crate::configuration::{apply, export};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
+use crate::grammar;
 use crate::lookup;
 use crate::object::title;
 use crate::output::escape;
@@ -22,28 +23,30 @@ use crate::time_args::ZoneArgs;
 const INVITE_EXAMPLES: &str = "\
 Examples:
   $ pd user invite 'Hana <hana@example.org>' --team platform --zone Asia/Tokyo
+  $ pd user invite tom@example.org wei@example.org --role responder
   $ pd user invite bob --print";
 
-/// Invite a colleague by a link for one use
+/// Invite users with single-use links
 ///
-/// Creates the user, unless they exist. The link signs them in within a week; there they add their telephone and hear a test
-/// page. It is mailed if the server has a relay, and printed otherwise. `pd check` names who has not got that far.
+/// Creates the user if needed. The link is valid for a week; it signs them in so they can add a contact method and receive
+/// a test page. It is emailed if the server has an SMTP relay, and printed otherwise. `pd check` lists users who have not
+/// finished setup.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = INVITE_EXAMPLES)]
 pub(super) struct Invite {
-    /// E-mail address, or a user who exists
-    #[arg(value_name = "EMAIL")]
-    who: String,
-    /// Name of a new user [default: from the address]
+    /// Email addresses, or existing users
+    #[arg(value_name = "EMAIL", required = true)]
+    who: Vec<String>,
+    /// Name for a new user [default: derived from the email address]
     #[arg(long)]
     name: Option<String>,
-    /// Role of a new user: admin, user, limited_user or observer [default: user]
-    #[arg(long)]
+    /// Role for new users: admin, user, limited_user (or responder), observer [default: user]
+    #[arg(long, value_parser = grammar::any_role())]
     role: Option<String>,
-    /// Team that they join; may be given several times
+    /// Team to add the user to (repeatable)
     #[arg(long, value_name = "TEAM")]
     team: Vec<String>,
-    /// Print the link instead of mailing it
+    /// Print the link instead of emailing it
     #[arg(long)]
     print: bool,
     #[command(flatten)]
@@ -52,106 +55,154 @@ pub(super) struct Invite {
     dry: DryRun,
 }
 
-/// Show a code that signs a browser in
+/// Show a code for signing in to the web app
 ///
-/// Point a telephone's camera at the picture, or type the code on the page `/login`. It works once, within 10 minutes.
+/// Scan the QR code with your phone, or enter the code at `/login`. The code works once and expires in 10 minutes.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd user login\n  $ pd user login bob")]
 pub(super) struct Login {
-    /// User; others than you only for administrators
+    /// User to sign in; only admins can specify someone else
     #[arg(value_name = "USER", default_value = "me")]
     user: String,
 }
 
 pub(super) async fn invite(session: &mut Session, args: Invite) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let (email, lines) = missing(session, &client, &args).await?;
+    let (emails, lines) = missing(session, &client, &args).await?;
     if lines != Configuration::default() {
-        let plan = apply::apply_quietly(&client, lines, args.dry.is_set()).await?;
-        plan.changes.iter().for_each(|it| {
-            session.out.note(&escape(&format!(
-                "{} {} {}",
-                if it.action == "create" { "+" } else { "~" },
-                it.kind,
-                it.name
-            )))
-        });
+        for change in apply::apply_quietly(&client, lines, args.dry.is_set()).await?.changes {
+            let sign = if change.action == "create" { "+" } else { "~" };
+            session.out.note(&escape(&format!("{sign} {} {}", change.kind, change.name)));
+        }
     }
-    if let Some(exit) = args.dry.report(
-        session,
-        "sign_in_code",
-        &json!({"email": email}),
-        &format!("invite {}", escape(&email)),
-    )? {
+    let planned = one_or_list(emails.iter().map(|email| json!({"email": email})).collect());
+    let what = format!("invite {}", escape(&emails.join(", ")));
+    if let Some(exit) = args.dry.report(session, "sign_in_code", &planned, &what)? {
         return Ok(exit);
     }
-    let path = format!("/users/{}/invitations", lookup::id(&client, Kind::User, &email).await?);
-    let request = Request::command(Method::POST, path, json!({})).with("print", args.print.to_string());
-    let invitation = client.one::<SignInCode>(&request).await?;
-    let text = invitation.url.clone().unwrap_or_else(|| format!("the invitation is on its way to {email}"));
-    session.out.object("sign_in_code", &invitation, |_| escape(&text), session.now())?;
-    if invitation.url.is_some() && session.out.is_text() {
-        session.out.note(&escape(&format!(
-            "give this link to {email} and nobody else; it works once, within a week"
-        )));
+    send(session, &client, &emails, args.print).await
+}
+
+/// Invites existing users, and reports for each whether the link was emailed.
+pub(crate) async fn send(
+    session: &mut Session,
+    client: &Client,
+    emails: &[String],
+    print: bool,
+) -> anyhow::Result<Exit> {
+    let mut invitations: Vec<Typed<SignInCode>> = Vec::new();
+    for email in emails {
+        let id = lookup::id(client, Kind::User, email).await?;
+        let invitation = client.one(&endpoints::INVITE_USER.call_at(&id).with(param::PRINT, print)).await?;
+        if session.out.is_prose() {
+            let text = invitation.url.clone().unwrap_or_else(|| format!("sending an invitation to {email}"));
+            session.out.text(&escape(&text))?;
+        }
+        if invitation.url.is_some() && session.out.is_text() {
+            session.out.note(&escape(&format!(
+                "share this link only with {email}; it works once and expires in a week"
+            )));
+        }
+        invitations.push(invitation);
+    }
+    if !session.out.is_prose() {
+        let invitations = one_or_list(invitations.into_iter().map(Typed::into_json).collect());
+        session.out.object("sign_in_code", &invitations, |_| String::new(), session.now())?;
     }
     Ok(Exit::Ok)
 }
 
-/// The user's address, and what must be applied before the invitation.
+/// Scripts that invite one user expect an object.
+fn one_or_list(mut values: Vec<Value>) -> Value {
+    if values.len() == 1 { values.remove(0) } else { Value::Array(values) }
+}
+
+/// The users' addresses, and what must be applied before the invitations. Checks every user before any is created.
 async fn missing(
     session: &Session,
     client: &Client,
     args: &Invite,
-) -> anyhow::Result<(String, Configuration)> {
+) -> anyhow::Result<(Vec<String>, Configuration)> {
     let mut lines = Configuration::default();
-    let new = args
-        .who
-        .contains('@')
-        .then(|| new_user(&args.who, args.zone.clock(session.now())?.zone_name()?))
-        .transpose()?;
-    let email = match new {
-        Some(mut user) if !lookup::exists(client, Kind::User, &user.email).await? => {
-            (user.name, user.role) = (args.name.clone().unwrap_or(user.name), args.role.clone());
-            lines.users.insert(vec![user])[0].email.clone()
+    let mut emails: Vec<String> = Vec::new();
+    for who in args.who.iter().flat_map(|typed| split_addresses(typed)) {
+        let new = who.contains('@').then(|| new_user(who, args.zone.clock(session.now())?.zone_name()?));
+        match new.transpose()? {
+            Some(user) if emails.iter().any(|email| email.eq_ignore_ascii_case(&user.email)) => {}
+            Some(mut user) if !lookup::exists(client, Kind::User, &user.email).await? => {
+                (user.name, user.role) = (args.name.clone().unwrap_or(user.name), args.role.clone());
+                emails.push(user.email.clone());
+                lines.users.get_or_insert_default().push(user);
+            }
+            known => {
+                let name = known.map_or_else(|| who.to_owned(), |user| user.email);
+                for user in lookup::find_all(client, Kind::User, &[name]).await? {
+                    let user = lookup::read_as::<User>(user)?.into_inner();
+                    check_flags_match(session, args, &user)?;
+                    if !emails.contains(&user.email) {
+                        emails.push(user.email);
+                    }
+                }
+            }
         }
-        _ if args.name.is_some() || args.role.is_some() || args.zone.zone.is_some() => {
-            return Err(CliError::usage(
-                "--name, --role and --zone are for new users",
-                "change this one with `pd user set`",
-            )
-            .into());
-        }
-        known => {
-            lookup::find_as::<User>(client, Kind::User, known.as_ref().map_or(&args.who, |it| &it.email))
-                .await?
-                .into_inner()
-                .email
-        }
-    };
+    }
+    if args.name.is_some() && emails.len() > 1 {
+        let hint = "write each user as 'Name <email>' instead";
+        return Err(CliError::usage("--name cannot be used with several users", hint).into());
+    }
     let names = lookup::file_names(client, Kind::Team, &args.team).await?;
     if !names.is_empty() {
         let mut teams = export::current(client).await?.teams.unwrap_or_default();
         teams.retain(|team| names.contains(&team.name));
         for members in teams.iter_mut().map(|team| team.members.get_or_insert_default()) {
-            if !members.iter().any(|member| member.user.eq_ignore_ascii_case(&email)) {
-                members.push(Member { user: email.clone(), role: Some("responder".to_owned()) });
+            for email in &emails {
+                if !members.iter().any(|member| member.user.eq_ignore_ascii_case(email)) {
+                    members.push(Member { user: email.clone(), role: Some("responder".to_owned()) });
+                }
             }
         }
         lines.teams = Some(teams);
     }
-    Ok((email, lines))
+    Ok((emails, lines))
+}
+
+/// A comma can also be part of a name, as in `Lee, Ann <ann@example.org>`.
+fn split_addresses(typed: &str) -> Vec<&str> {
+    let parts: Vec<&str> = typed.split(',').map(str::trim).collect();
+    if parts.iter().all(|part| part.contains('@')) { parts } else { vec![typed] }
+}
+
+/// An interrupted invitation may have created the user already, so repeating it with the same flags must work.
+fn check_flags_match(session: &Session, args: &Invite, user: &User) -> anyhow::Result<()> {
+    let mut different = Vec::new();
+    if args.name.as_ref().is_some_and(|name| name.trim() != user.name) {
+        different.push(format!("the name {}", user.name));
+    }
+    if args.role.as_ref().is_some_and(|role| role != user.role.as_str()) {
+        different.push(format!("the role {}", user.role.as_str()));
+    }
+    if args.zone.zone.is_some() && args.zone.clock(session.now())?.zone_name()? != user.time_zone {
+        different.push(format!("the time zone {}", user.time_zone));
+    }
+    if different.is_empty() {
+        return Ok(());
+    }
+    let message = escape(&format!("{} already exists with {}", user.email, different.join(" and ")));
+    Err(CliError::usage(
+        message,
+        "--name, --role and --zone only apply to new users; use `pd user set` to update this user",
+    )
+    .into())
 }
 
 pub(super) async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let user = lookup::find_as::<User>(&client, Kind::User, &args.user).await?;
-    let path = format!("/users/{}/sign_in_codes", user.head.id);
-    let made = client.one::<SignInCode>(&Request::command(Method::POST, path, json!({}))).await?;
+    let made = client.one(&endpoints::CREATE_SIGN_IN_CODE.call_at(&user.head.id)).await?;
     let (url, code) =
         (escape(made.url.as_deref().unwrap_or_default()), escape(made.code.as_deref().unwrap_or_default()));
     let text = format!(
-        "{}{url}\n\nOr type {} and the code {} at {}/login. It works once, within 10 minutes.",
+        "{}{url}\n\nOr enter {} and the code {} at {}/login. The code works once and expires in 10 minutes.",
         picture(&url, session.out.has_color()).unwrap_or_default(),
         escape(&user.email),
         title(&code),

@@ -1,8 +1,8 @@
 //! `pd user last-resort`: who is paged when an escalation reaches nobody else.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::user::{LastResort, LastResortUpdate};
@@ -14,14 +14,13 @@ use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
 
-const PATH: &str = "/last_resort";
 const KIND: &str = "last_resort";
 
-/// Show or choose who is paged when nobody else is reached
+/// Show or set the last resort, who is paged when no one else can be reached
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd user last-resort\n  $ pd user last-resort ann")]
 pub(super) struct Args {
-    /// Name, e-mail address or id of the new one
+    /// Name, email or ID of the new last resort
     #[arg(value_name = "USER")]
     user: Option<String>,
     #[command(flatten)]
@@ -47,10 +46,10 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 pub(crate) async fn current(client: &Client) -> Result<Typed<LastResort>, pd_client::Error> {
-    client.one(&Request::get(PATH)).await
+    client.one(&endpoints::GET_LAST_RESORT.call()).await
 }
 
 pub(crate) async fn choose(client: &Client, user_id: String) -> Result<Typed<LastResort>, pd_client::Error> {
     let update = LastResortUpdate { user: ReferenceInput::new(Kind::User, user_id) };
-    client.submit(Method::PUT, PATH, json!(One(update))).await
+    client.submit(endpoints::SET_LAST_RESORT.send(One(update))).await
 }

@@ -1,12 +1,12 @@
 //! `pd user offboard`: somebody leaves.
 
-use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Client, Request, Typed};
+use pd_client::{Client, Typed};
+use pd_wire::endpoints;
+use pd_wire::param;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::shifts::{Duty, Offboarding, OffboardingRequest};
-use serde_json::json;
 
 use crate::error::{CliError, Exit};
 use crate::lookup;
@@ -16,26 +16,26 @@ use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
-  On a terminal, pd asks who takes what:
+  In a terminal, pd asks who should take over each duty:
   $ pd user offboard bob
 
-  Hana takes his place, but Cleo his incident 12:
+  Hana replaces Bob, except on incident 12, which goes to Cleo:
   $ pd user offboard bob --to hana --give 12=cleo --dry-run";
 
-/// Hand over all duties of a user who leaves, and delete them
+/// Reassign a departing user's duties and delete the user
 ///
-/// Shows each of their layers, overrides, levels, incidents and tokens, and does it all in one step. Unless they are on call
-/// themselves, whoever is stays. Everybody whose shifts change is told.
+/// Lists the user's layers, overrides, escalation levels, incidents and tokens, then applies all changes in one step.
+/// Whoever is on call now stays on call, unless it is the departing user. Everyone whose shifts change is notified.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {
-    /// User who leaves
+    /// User to offboard
     #[arg(value_name = "USER")]
     user: String,
-    /// User who takes their place everywhere [default: the others, where there are any]
+    /// User who takes over all duties [default: the remaining users, if any]
     #[arg(long, value_name = "USER")]
     to: Option<String>,
-    /// User who takes one duty, by its id in the plan; may be given several times
+    /// Assign one duty to a user, using the duty ID from the plan (repeatable)
     #[arg(long, value_name = "DUTY=USER", value_parser = pair)]
     give: Vec<(String, String)>,
     #[command(flatten)]
@@ -43,15 +43,14 @@ pub(super) struct Args {
 }
 
 fn pair(text: &str) -> Result<(String, String), &'static str> {
-    let (duty, user) = text.split_once('=').ok_or("expected the id of a duty, `=` and a user")?;
+    let (duty, user) = text.split_once('=').ok_or("expected DUTY=USER, where DUTY is an ID from the plan")?;
     Ok((duty.trim().trim_start_matches('#').to_owned(), user.to_owned()))
 }
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let (client, Consent { yes, dry }) = (session.client().await?, args.consent);
     let user = lookup::find_for_removal(session, &client, Kind::User, &args.user).await?;
-    let (path, name) =
-        (format!("/users/{}/offboarding", user.head.id), escape(user.display_name().unwrap_or_default()));
+    let name = escape(user.display_name().unwrap_or_default());
     let mut wanted = OffboardingRequest::default();
     if let Some(to) = &args.to {
         wanted.to = Some(reference(&client, to).await?);
@@ -59,7 +58,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     for (duty, user) in &args.give {
         wanted.successors.insert(duty.clone(), Some(reference(&client, user).await?));
     }
-    let mut plan = submit(&client, &path, &wanted, true).await?;
+    let mut plan = submit(&client, &user.head.id, &wanted, true).await?;
     let asks = !yes && !dry.is_set() && session.out.can_prompt();
     wanted =
         OffboardingRequest { to: None, successors: plan.duties.iter().map(choice).collect(), complete: true };
@@ -69,30 +68,33 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
                 wanted.successors.insert(duty.id.clone(), Some(successor));
             }
         }
-        plan = submit(&client, &path, &wanted, true).await?;
+        plan = submit(&client, &user.head.id, &wanted, true).await?;
     }
     if !yes || dry.is_set() {
         session.out.object("offboarding", &plan, |_| describe(&name, &plan), session.now())?;
     }
     if dry.is_set() {
-        session.out.note("nothing was done");
+        session.out.note("no changes were made");
         return Ok(Exit::Ok);
     }
     if !yes && !asks {
         return Err(CliError::usage(
-            format!("deleting {name} needs a confirmation"),
-            "check this plan, then add --yes",
+            format!("deleting {name} requires confirmation"),
+            "review the plan, then rerun with --yes",
         )
         .into());
     }
-    if asks && !session.out.confirm(&format!("Do this, and delete {name} for good?"))? {
-        return Err(CliError::failed("nothing was done").into());
+    if asks && !session.out.confirm(&format!("Apply this plan and permanently delete {name}?"))? {
+        return Err(CliError::failed("no changes were made").into());
     }
-    let done = submit(&client, &path, &wanted, false).await?;
+    let done = submit(&client, &user.head.id, &wanted, false).await?;
     let plan = if yes { describe(&name, &done) + "\n" } else { String::new() };
-    session.out.object("offboarding", &done, |_| format!("{plan}{name} is deleted"), session.now())?;
+    session.out.object("offboarding", &done, |_| format!("{plan}deleted {name}"), session.now())?;
     if session.out.is_text() {
-        session.out.note("shared secrets stay: `pd key list`, `pd key revoke-links` and `pd integration rotate-key` are about them");
+        session.out.note(
+            "shared secrets remain valid; see `pd key list`, `pd key revoke-links` and \
+             `pd integration rotate-key`",
+        );
     }
     Ok(Exit::Ok)
 }
@@ -108,8 +110,11 @@ fn choice(duty: &Duty) -> (String, Option<ReferenceInput>) {
 /// `None`: as proposed.
 async fn ask(session: &mut Session, client: &Client, duty: &Duty) -> anyhow::Result<Option<ReferenceInput>> {
     loop {
-        let answer =
-            session.out.prompt(&escape(&format!("Who takes {}? [{}]", duty.summary, outcome(duty))))?;
+        let answer = session.out.prompt(&escape(&format!(
+            "Who should take over {}? [{}]",
+            duty.summary,
+            outcome(duty)
+        )))?;
         if answer.is_empty() {
             return Ok(None);
         }
@@ -122,13 +127,12 @@ async fn ask(session: &mut Session, client: &Client, duty: &Duty) -> anyhow::Res
 
 async fn submit(
     client: &Client,
-    path: &str,
+    user: &str,
     wanted: &OffboardingRequest,
     dry_run: bool,
 ) -> anyhow::Result<Typed<Offboarding>> {
-    let request =
-        Request::command(Method::POST, path, json!(One(wanted.clone()))).with("dry_run", dry_run.to_string());
-    Ok(client.one(&request.with_key(client.fresh_key())).await?)
+    let request = endpoints::OFFBOARD_USER.send_to(user, One(wanted.clone())).with(param::DRY_RUN, dry_run);
+    Ok(client.submit(request).await?)
 }
 
 fn outcome(duty: &Duty) -> &str {
@@ -139,13 +143,17 @@ fn describe(name: &str, plan: &Offboarding) -> String {
     let mut lines = vec![if plan.duties.is_empty() {
         format!("{name} has no duties.")
     } else {
-        format!("The duties of {name} go to:")
+        format!("Duties reassigned from {name}:")
     }];
     for duty in &plan.duties {
         let id = Tone::Faint.paint(&format!("({})", escape(&duty.id)));
-        lines.push(format!("  {}: {} {id}", escape(&duty.summary), escape(outcome(duty))));
+        lines.push(format!("  {} {id}: {}", escape(&duty.summary), escape(outcome(duty))));
     }
-    lines.extend(["Shifts:".to_owned(), effect::describe(&plan.effect), "These end at once:".to_owned()]);
+    lines.extend(["Shifts:".to_owned(), effect::describe(&plan.effect), "Revoked immediately:".to_owned()]);
     lines.extend(plan.ends.iter().map(|it| format!("  {}", escape(it))));
+    if !plan.kept.is_empty() {
+        lines.push("Kept (review these, because the user may know their secrets):".to_owned());
+        lines.extend(plan.kept.iter().map(|item| format!("  {}", escape(item))));
+    }
     lines.join("\n")
 }

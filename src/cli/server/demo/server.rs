@@ -66,11 +66,12 @@ impl Server {
     pub(super) async fn start(clock: &dyn Clock, name: &str) -> anyhow::Result<Self> {
         let folder = TemporaryDir::create(name)?;
         let config = folder.0.join("pd.toml");
-        fs::write(&config, "# A demo has nothing to configure.\n").context("cannot write")?;
-        let log = File::create(folder.0.join("log")).context("cannot write")?;
+        fs::write(&config, "# The demo uses the default settings.\n")
+            .context("cannot write the demo configuration")?;
+        let log = File::create(folder.0.join("log")).context("cannot create the demo log file")?;
         // The server pages on its terminal: without one, no page would be delivered.
         let (ours, theirs) = terminal().context("cannot create a terminal for the server")?;
-        let mut command = Command::new(std::env::current_exe().context("cannot find this program")?);
+        let mut command = Command::new(std::env::current_exe().context("cannot locate the pd binary")?);
         command
             .args(["serve", "--listen", "127.0.0.1:0"])
             .arg("--config")
@@ -94,8 +95,9 @@ impl Server {
         }
         // Its terminal closes shortly before it exits.
         let status = within(clock, EXIT_TIMEOUT, server.child.wait()).await.and_then(Result::ok);
-        let ended = status.map_or_else(|| "does not listen".to_owned(), |status| format!("ended: {status}"));
-        Err(CliError::failed(format!("the demo's server {ended}\n{}", server.last_log_lines())).into())
+        let ended =
+            status.map_or_else(|| "did not start listening".to_owned(), |status| format!("exited: {status}"));
+        Err(CliError::failed(format!("the demo server {ended}\n{}", server.last_log_lines())).into())
     }
 
     /// File of its contexts.

@@ -44,9 +44,22 @@ pub(super) enum StepAction {
     Trigger(&'static Problem),
     /// As many events from as many sources; keys and sources are numbered.
     Storm(&'static Problem, usize),
-    Resolve(&'static Problem),
     Acknowledge(&'static str, &'static Problem),
-    Note(&'static str, &'static Problem, &'static str),
+    /// A user takes the lead.
+    Lead(&'static str, &'static Problem),
+    Bridge(&'static str, &'static Problem, &'static str),
+    /// A user requests these responders.
+    RequestHelp(&'static str, &'static Problem, [&'static str; 2]),
+    Join(&'static str, &'static Problem),
+    /// A user merges the second problem's incident into the first.
+    Merge(&'static str, &'static Problem, &'static Problem),
+    Update(&'static str, &'static Problem, &'static str),
+    /// The first user leaves a note, and the second takes over the primary schedule.
+    HandOff(&'static str, &'static str, &'static str),
+    /// A user resolves the incident with a note.
+    ResolveManually(&'static str, &'static Problem, &'static str),
+    /// Checks that the postmortem draft can be read.
+    Postmortem(&'static Problem),
     /// The heartbeat's ping.
     Ping,
     /// Waits until the incident is at this level.
@@ -67,17 +80,17 @@ pub(super) struct Step {
 const PAYMENTS: Problem = Problem {
     integration: CHECKOUT,
     key: "payments",
-    summary: "31 % of payments are declined",
+    summary: "31% of payments are being declined",
     source: "pay-1",
     severity: "critical",
     class: "payments",
-    detail: ("declined", "31 %"),
+    detail: ("declined", "31%"),
 };
 const INDEX: Problem = Problem {
     integration: SEARCH,
     key: "index",
-    summary: "Search index is 12 minutes behind",
-    source: "search-2",
+    summary: "Search shard is 12 minutes behind",
+    source: "shard",
     severity: "warning",
     class: "lag",
     detail: ("behind", "12 min"),
@@ -85,7 +98,7 @@ const INDEX: Problem = Problem {
 const DEPLOY: Problem = Problem {
     integration: SEARCH,
     key: "deploy",
-    summary: "Search 4.2 is deployed",
+    summary: "Search 4.2 deployed",
     source: "ci",
     severity: "info",
     class: "deploy",
@@ -94,7 +107,7 @@ const DEPLOY: Problem = Problem {
 const CERTIFICATE: Problem = Problem {
     integration: CHECKOUT,
     key: "certificate",
-    summary: "Certificate of shop.example.com ends in 2 days",
+    summary: "TLS certificate for shop.example.com expires in 2 days",
     source: "edge-1",
     severity: "error",
     class: "certificate",
@@ -103,7 +116,7 @@ const CERTIFICATE: Problem = Problem {
 const REPLICA: Problem = Problem {
     integration: DATABASE,
     key: "replica",
-    summary: "Database node does not answer",
+    summary: "Database node is not responding",
     source: "db",
     severity: "critical",
     class: "replica",
@@ -115,68 +128,108 @@ pub(super) const STORY: &[Step] = &[
     Step {
         at: 0,
         action: StepAction::Ping,
-        text: "the nightly backup pings its heartbeat; from now on the next ping is expected",
+        text: "the nightly backup pings its heartbeat, so pd now expects the next ping",
     },
     Step {
         at: 3,
         action: StepAction::Trigger(&PAYMENTS),
-        text: "checkout: 31 % of payments are declined. It is critical, so a rule makes it P1, and bob is paged: he is \
-               on call by an override",
+        text: "checkout: 31% of payments are being declined. A rule makes it a P1, and bob is paged",
     },
     Step {
-        at: 12,
-        action: StepAction::Trigger(&INDEX),
-        text: "search: the index is 12 minutes behind. Only a warning: low urgency",
+        at: 10,
+        action: StepAction::Storm(&INDEX, 50),
+        text: "search: 50 shards fall behind. They are low-urgency warnings, so the P1 stays on top",
     },
     Step {
-        at: 20,
+        at: 17,
         action: StepAction::Trigger(&DEPLOY),
-        text: "search: a deploy is reported. A rule suppresses it: it is recorded, and nobody is paged",
+        text: "search: a deploy event arrives. A rule suppresses it, so it is recorded but nobody is paged",
     },
     Step {
-        at: 28,
+        at: 22,
         action: StepAction::Acknowledge("bob", &PAYMENTS),
-        text: "bob acknowledges the payments: nobody else is paged for them",
+        text: "bob acknowledges the payments incident, so nobody else is paged",
+    },
+    Step { at: 27, action: StepAction::Lead("bob", &PAYMENTS), text: "bob takes the lead" },
+    Step {
+        at: 30,
+        action: StepAction::Bridge("bob", &PAYMENTS, "https://meet.example.com/payments"),
+        text: "bob opens a bridge. Press Enter on the P1 to see its summary",
     },
     Step {
-        at: 34,
-        action: StepAction::Note("bob", &PAYMENTS, "rolling back the release of 14:02"),
-        text: "bob notes: rolling back the release of 14:02",
+        at: 36,
+        action: StepAction::Storm(&REPLICA, 12),
+        text: "database: twelve nodes stop responding. The alert storm is grouped into one incident",
     },
     Step {
         at: 42,
-        action: StepAction::Storm(&REPLICA, 12),
-        text: "database: twelve nodes do not answer. A storm, and one incident: the alerts are grouped",
+        action: StepAction::RequestHelp("bob", &PAYMENTS, ["carol", "ann"]),
+        text: "bob asks carol and you for help. The request includes the bridge",
     },
+    Step { at: 47, action: StepAction::Join("carol", &PAYMENTS), text: "carol joins as a responder" },
     Step {
         at: 50,
+        action: StepAction::Join("ann", &PAYMENTS),
+        text: "you join too, so the incident is now one of yours",
+    },
+    Step {
+        at: 53,
         action: StepAction::Trigger(&CERTIFICATE),
-        text: "checkout: a certificate ends in 2 days. bob has his hands full, and does not answer",
+        text: "checkout: a certificate expires in 2 days. bob has his hands full and does not respond",
     },
     Step {
-        at: 60,
-        action: StepAction::Acknowledge("carol", &REPLICA),
-        text: "carol acknowledges the storm, all of it at once",
+        at: 59,
+        action: StepAction::Merge("carol", &PAYMENTS, &REPLICA),
+        text: "carol finds that the database is the cause, and merges its incident into the P1",
     },
     Step {
-        at: 70,
+        at: 66,
+        action: StepAction::Update(
+            "bob",
+            &PAYMENTS,
+            "The 14:02 release overloaded the database. We are rolling back.",
+        ),
+        text: "bob posts a status update for subscribers",
+    },
+    Step {
+        at: 72,
         action: StepAction::AwaitMissedPing,
-        text: "the nightly backup has missed its ping: an incident opens for it",
+        text: "the nightly backup misses its heartbeat, which opens an incident",
     },
     Step {
-        at: 80,
+        at: 83,
         action: StepAction::AwaitLevel(&CERTIFICATE, 2),
-        text: "nobody has acknowledged the certificate for 30 seconds: the second level is paged",
+        text: "the certificate incident is still unacknowledged after 30 seconds, so it escalates to level 2",
     },
     Step {
-        at: 92,
+        at: 88,
         action: StepAction::Acknowledge("ann", &CERTIFICATE),
-        text: "ann acknowledges the certificate",
+        text: "you acknowledge the certificate incident",
     },
     Step {
-        at: 100,
-        action: StepAction::Resolve(&PAYMENTS),
-        text: "monitoring reports that payments work again: the incident is resolved",
+        at: 94,
+        action: StepAction::HandOff("bob", "ann", "The rollback is half done. Ignore the search lag."),
+        text: "bob leaves a handoff note, and you take over his shift",
+    },
+    Step { at: 98, action: StepAction::Lead("ann", &PAYMENTS), text: "you take the lead" },
+    Step {
+        at: 103,
+        action: StepAction::Update(
+            "ann",
+            &PAYMENTS,
+            "The rollback is complete, and payments are recovering.",
+        ),
+        text: "you post a second update",
+    },
+    Step {
+        at: 110,
+        action: StepAction::ResolveManually("ann", &PAYMENTS, "rolled back the 14:02 release"),
+        text: "payments have recovered, and you resolve the incident with a note",
+    },
+    Step {
+        at: 115,
+        action: StepAction::Postmortem(&PAYMENTS),
+        text: "the postmortem draft is ready whenever you are: pd postmortem payments",
     },
 ];
 
@@ -196,9 +249,11 @@ impl Problem {
     pub(super) fn event(&self, n: Option<usize>) -> Value {
         let name = |name: &str| n.map_or_else(|| name.to_owned(), |n| numbered(name, n));
         let (key, source) = (name(self.key), name(self.source));
+        let summary =
+            if n.is_some() { format!("{} ({source})", self.summary) } else { self.summary.to_owned() };
         let details = serde_json::value::to_raw_value(&json!({self.detail.0: self.detail.1})).ok();
         let payload = Payload {
-            summary: Some(self.summary.into()),
+            summary: Some(summary.as_str().into()),
             source: Some(source.as_str().into()),
             severity: Some(self.severity.into()),
             class: Some(self.class.into()),
@@ -209,22 +264,11 @@ impl Problem {
         json!(Enqueue {
             client: Some("Prometheus".into()),
             payload: Some(payload),
-            ..self.bare_event("trigger", &key)
-        })
-    }
-
-    /// The resolve event.
-    pub(super) fn resolve_event(&self) -> Value {
-        json!(self.bare_event("resolve", &self.incident_key()))
-    }
-
-    fn bare_event<'a>(&self, action: &'a str, key: &'a str) -> Enqueue<'a> {
-        Enqueue {
             routing_key: Some(self.integration.key.into()),
-            event_action: Some(action.into()),
-            dedup_key: Some(key.into()),
+            event_action: Some("trigger".into()),
+            dedup_key: Some(key.as_str().into()),
             ..Enqueue::default()
-        }
+        })
     }
 }
 
@@ -271,82 +315,4 @@ pub(super) fn pace(text: &str) -> Result<Pace, String> {
 }
 
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use super::*;
-    use crate::configuration::apply::files::{self, FileFormat};
-
-    fn team() -> Configuration {
-        files::parse(TEAM, FileFormat::Toml).unwrap()
-    }
-
-    #[test]
-    fn the_story_goes_forward_and_names_what_was_told_of_before() {
-        let mut known: Vec<&Problem> = Vec::new();
-        let mut last = 0;
-        for step in STORY {
-            assert!(step.at >= last, "{step:?}");
-            last = step.at;
-            match step.action {
-                StepAction::Trigger(it) | StepAction::Storm(it, _) => {
-                    assert!(!known.contains(&it), "{step:?} tells it twice");
-                    known.push(it);
-                }
-                StepAction::Resolve(it)
-                | StepAction::Acknowledge(_, it)
-                | StepAction::Note(_, it, _)
-                | StepAction::AwaitLevel(it, _) => {
-                    assert!(known.contains(&it), "{step:?} comes before its beginning");
-                }
-                StepAction::Ping | StepAction::AwaitMissedPing => {}
-            }
-        }
-    }
-
-    #[test]
-    fn the_story_and_the_team_fit() {
-        let team = team();
-        let services = team.services.unwrap();
-        let key_of = |name: &str| {
-            let service = services.iter().find(|service| service.name == name).unwrap();
-            service.integrations.as_ref().unwrap()[0].key.clone().unwrap()
-        };
-        let users: Vec<_> = team.users.unwrap().into_iter().map(|user| user.name).collect();
-        for step in STORY {
-            match step.action {
-                StepAction::Trigger(it) | StepAction::Storm(it, _) => {
-                    assert_eq!(key_of(it.integration.service), it.integration.key)
-                }
-                StepAction::Acknowledge(who, _) | StepAction::Note(who, ..) => {
-                    assert!(users.contains(&who.to_owned()))
-                }
-                _ => {}
-            }
-        }
-        assert_eq!(team.heartbeats.unwrap()[0].key.as_deref(), Some(HEARTBEAT_KEY));
-    }
-
-    #[test]
-    fn nothing_leaves_the_machine() {
-        let methods = team().users.unwrap().into_iter().flat_map(|user| user.contact_methods.unwrap());
-        assert!(methods.into_iter().all(|method| method.kind == "console"));
-    }
-
-    #[test]
-    fn the_pace_makes_lengths_shorter_and_never_nothing() {
-        let mut team = team();
-        Pace(20.0).apply(&mut team);
-        let policies = team.escalation_policies.unwrap();
-        assert_eq!(policies[0].levels[0].delay, DurationValue::Seconds(1), "30 s");
-        assert_eq!(policies[0].levels[1].delay, DurationValue::Seconds(6), "2 min");
-        assert_eq!(
-            team.heartbeats.unwrap()[0].period,
-            Some(DurationValue::Seconds(10)),
-            "no server takes less"
-        );
-        assert_eq!(Pace(0.5).scale(Duration::from_secs(3)), Duration::from_secs(6));
-        for (text, understood) in [("2", true), ("0.5", true), ("0", false), ("fast", false), ("-1", false)] {
-            assert_eq!(pace(text).is_ok(), understood, "{text}");
-        }
-    }
-}
+mod tests;

@@ -6,27 +6,46 @@ use std::path::{Path, PathBuf};
 use jiff::tz::TimeZone;
 use pd_client::contexts::{Contexts, TokenSource};
 use pd_client::token::readable_by_others;
+use pd_server::offline;
 
 use super::Finding;
 use crate::client::spool::retry;
 use crate::incidents::view::count_of;
+use crate::server::serve::InstallationArgs;
 use crate::session::{Session, env};
 
 /// All checks that need no server.
 pub(super) fn check_all(session: &Session) -> Vec<Finding> {
     let mut findings = contexts(session);
     findings.push(spool(session));
+    findings.extend(stopped_buffer(session));
     findings.push(zones());
     findings.push(terminal());
     findings.extend(completions());
     findings
 }
 
+/// A stopped server cannot report its outage buffer, so this reads the default data directory.
+fn stopped_buffer(session: &Session) -> Option<Finding> {
+    let data = InstallationArgs::default().data(session).ok()?;
+    let events = offline::buffered_events(&data).ok().filter(|events| *events > 0)?;
+    let problem = format!("events waiting in the outage buffer in {}: {events}", data.display());
+    Some(Finding::warn(
+        "buffer",
+        problem,
+        "run the server with this data directory until it has replayed them",
+    ))
+}
+
 fn contexts(session: &Session) -> Vec<Finding> {
     let path = match session.contexts_file() {
         Ok(path) => path,
         Err(error) => {
-            return vec![Finding::fail("config", error.to_string(), "set HOME, or PD_CONFIG to a file")];
+            return vec![Finding::fail(
+                "config",
+                error.to_string(),
+                "set HOME, or set PD_CONFIG to a file path",
+            )];
         }
     };
     let shown = path.display();
@@ -36,7 +55,7 @@ fn contexts(session: &Session) -> Vec<Finding> {
             return vec![Finding::fail(
                 "config",
                 error.to_string(),
-                "correct the file, or point PD_CONFIG to another",
+                "fix the file, or set PD_CONFIG to a different one",
             )];
         }
     };
@@ -45,19 +64,19 @@ fn contexts(session: &Session) -> Vec<Finding> {
     findings.push(if contexts.is_exposed() {
         Finding::warn(
             "config",
-            format!("others can read the tokens in {shown}"),
+            format!("{shown} contains tokens and is readable by other users"),
             format!("chmod 600 {shown}"),
         )
     } else if path.exists() {
         Finding::ok("config", format!("{shown}, {}", count_of(count, "context")))
     } else {
-        Finding::ok("config", format!("{shown} is not there yet"))
+        Finding::ok("config", format!("{shown} does not exist yet"))
     });
     findings.extend(context_in_use(session, &contexts));
     for context in contexts.all() {
         if let Some(path) = context.token.as_ref().and_then(TokenSource::exposed) {
             let path = path.display();
-            let says = format!("others can read {path}, the token of {}", context.name);
+            let says = format!("{path} (the token for context {}) is readable by other users", context.name);
             findings.push(Finding::warn("token file", says, format!("chmod 600 {path}")));
         }
     }
@@ -65,7 +84,7 @@ fn contexts(session: &Session) -> Vec<Finding> {
         let path = path.display();
         findings.push(Finding::warn(
             "token file",
-            format!("others can read {path}"),
+            format!("{path} is readable by other users"),
             format!("chmod 600 {path}"),
         ));
     }
@@ -76,31 +95,31 @@ fn contexts(session: &Session) -> Vec<Finding> {
 fn context_in_use(session: &Session, contexts: &Contexts) -> Option<Finding> {
     let (asked, from) = match session.explicit_target().and_then(|it| Ok((it.0, session.target_origin()?))) {
         Ok(asked) => asked,
-        Err(error) => return Some(Finding::fail("context", error.to_string(), "correct or unset PD_URL")),
+        Err(error) => return Some(Finding::fail("context", error.to_string(), "fix or unset PD_URL")),
     };
     let from = match from {
         "--url" | "PD_URL" => {
-            return Some(Finding::ok("context", format!("none: the address is from {from}")));
+            return Some(Finding::ok("context", format!("none; using the URL from {from}")));
         }
-        "config" => "the current one".to_owned(),
-        _ => format!("by {from}"),
+        "config" => "current context".to_owned(),
+        _ => format!("selected by {from}"),
     };
     let Some(name) = asked.as_deref().or(contexts.current()) else {
-        let todo =
-            "start one with `pd serve`, or name one: `pd context add NAME --url URL --token-file FILE`";
-        return Some(Finding::fail("context", "no server is set up", todo));
+        let todo = "start one with `pd serve`, or connect to one with `pd context add NAME --url URL --token-file \
+             FILE`";
+        return Some(Finding::fail("context", "no server is configured", todo));
     };
     Some(match contexts.get(name) {
         Ok(context) => {
             let token = match &context.token {
-                Some(TokenSource::Inline(_)) => "its token in the file",
-                Some(TokenSource::File(_)) => "its token in another file",
-                Some(TokenSource::Command(_)) => "its token from a command",
-                None => "without a token",
+                Some(TokenSource::Inline(_)) => "token in the config file",
+                Some(TokenSource::File(_)) => "token in a separate file",
+                Some(TokenSource::Command(_)) => "token from a command",
+                None => "no token",
             };
-            Finding::ok("context", format!("{name}, {from}, {token}"))
+            Finding::ok("context", format!("{name} ({from}), {token}"))
         }
-        Err(error) => Finding::fail("context", error.to_string(), "`pd context list` shows them all"),
+        Err(error) => Finding::fail("context", error.to_string(), "run `pd context list` to list contexts"),
     })
 }
 
@@ -113,23 +132,24 @@ fn spool(session: &Session) -> Finding {
         }
     };
     match (waiting, rejected) {
-        (0, 0) => Finding::ok("spool", "nothing waits on this machine"),
+        (0, 0) => Finding::ok("spool", "no events are queued on this machine"),
         (0, rejected) => {
-            let says = format!("the server has rejected {}", count_of(rejected, "event"));
-            Finding::warn("spool", says, "`pd spool list` shows why, `pd spool drop --rejected` deletes them")
+            let says = format!("the server rejected {}", count_of(rejected, "event"));
+            Finding::warn(
+                "spool",
+                says,
+                "run `pd spool list` for details, or `pd spool drop --rejected` to delete them",
+            )
         }
         (waiting, _) => {
-            let verb = if waiting == 1 { "waits" } else { "wait" };
+            let (verb, them) = if waiting == 1 { ("is queued", "it") } else { ("are queued", "them") };
+            let flush = format!("run `pd spool flush` to send {them} now");
             let says = format!("{} {verb} on this machine", count_of(waiting, "event"));
             match session.spool().ok().and_then(|spool| retry::describe_progress(session, &spool)) {
-                Some(told) => {
-                    Finding::warn("spool", format!("{says}; {told}"), "`pd spool flush` sends them now")
+                Some(told) => Finding::warn("spool", format!("{says}; {told}"), &flush),
+                None => {
+                    Finding::warn("spool", says, format!("{flush}, or `pd spool retry` to keep retrying"))
                 }
-                None => Finding::warn(
-                    "spool",
-                    says,
-                    "`pd spool flush` sends them, `pd spool retry` until they are sent",
-                ),
             }
         }
     }
@@ -139,12 +159,12 @@ fn spool(session: &Session) -> Finding {
 fn zones() -> Finding {
     match TimeZone::try_system() {
         Ok(zone) => {
-            let name = zone.iana_name().unwrap_or("a zone without a name").to_owned();
-            Finding::ok("time zone", format!("this machine is in {name}"))
+            let name = zone.iana_name().unwrap_or("a custom time zone").to_owned();
+            Finding::ok("time zone", format!("this machine uses {name}"))
         }
         Err(error) => {
-            let todo = "set TZ, such as TZ=Europe/Berlin, or /etc/localtime; until then times are UTC";
-            Finding::warn("time zone", format!("this machine's zone is unknown: {error}"), todo)
+            let todo = "set TZ (such as TZ=Europe/Berlin) or /etc/localtime; until then, times are in UTC";
+            Finding::warn("time zone", format!("cannot determine this machine's time zone: {error}"), todo)
         }
     }
 }
@@ -152,27 +172,26 @@ fn zones() -> Finding {
 fn terminal() -> Finding {
     let term = env("TERM").unwrap_or_else(|| "unknown".to_owned());
     if !std::io::stdout().is_terminal() {
-        return Finding::ok("terminal", "standard output is no terminal");
+        return Finding::ok("terminal", "standard output is not a terminal");
     }
     let (width, height) = crossterm::terminal::size().unwrap_or((0, 0));
     let colour = if env("NO_COLOR").is_some() || env("PD_NO_COLOR").is_some() {
-        "colour is disabled"
+        "color disabled"
     } else if env("COLORTERM").is_some_and(|it| it == "truecolor" || it == "24bit") {
-        "all colours"
+        "24-bit color"
     } else {
-        "some colours"
+        "limited color"
     };
     let says = format!(
         "{term}, {width}x{height}, {colour}{}",
-        if env("TMUX").is_some() { ", within tmux" } else { "" }
+        if env("TMUX").is_some() { ", inside tmux" } else { "" }
     );
     if term == "dumb" {
-        let todo =
-            "set TERM to the terminal's type; until then lists are plain and incidents cannot be picked";
+        let todo = "set TERM to your terminal type to enable formatted lists and the incident picker";
         return Finding::warn("terminal", says, todo);
     }
     if !is_utf8() {
-        let todo = "set LC_ALL or LANG to one that ends with UTF-8, such as C.UTF-8";
+        let todo = "set LC_ALL or LANG to a UTF-8 locale, such as C.UTF-8";
         return Finding::warn("terminal", format!("{says}; the locale is not UTF-8"), todo);
     }
     Finding::ok("terminal", says)
@@ -213,11 +232,11 @@ fn completions() -> Option<Finding> {
     let asks = said.contains(&format!("COMPLETE={shell} pd")) || said.contains("pd completions");
     // `join` keeps an absolute path as it is.
     Some(if asks || files.iter().any(|file| home.join(file).exists()) {
-        Finding::ok("completions", format!("{shell} completes pd"))
+        Finding::ok("completions", format!("installed for {shell}"))
     } else {
         let target =
             if shell == "fish" { "~/.config/fish/completions/pd.fish".to_owned() } else { format!("~/{rc}") };
         let todo = format!("pd completions {shell} >> {target}");
-        Finding::warn("completions", format!("{shell} does not complete pd"), todo)
+        Finding::warn("completions", format!("not installed for {shell}"), todo)
     })
 }

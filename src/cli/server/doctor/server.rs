@@ -4,15 +4,17 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_client::contexts::Prompting;
-use pd_client::{Client, Error, Request, Target, Timeouts};
+use pd_client::{Client, Error, Target, Timeouts};
 use pd_wire::rest::analysis::Check;
-use pd_wire::rest::user::User;
 use pd_wire::status::{Process, ProcessReport, Provider, Safeguards, Stage, Status, Store};
+use pd_wire::{endpoints, param};
 
 use super::Finding;
 use crate::error::{TOKEN_HINT, report};
+use crate::incidents::view::count_of;
 use crate::on_call::mail_relays::MailRelays;
-use crate::server::status::upgrade_advice;
+use crate::server::status::buffer::rejections;
+use crate::server::status::{display_name, repeats_risk, upgrade_advice};
 use crate::session::Session;
 
 /// A larger difference shows wrong times, and pages count as overdue.
@@ -79,21 +81,22 @@ async fn reach(session: &Session, door: Target) -> (Finding, bool) {
         }
     };
     let began = session.clock().monotonic();
-    let health = Request { with_token: false, ..Request::get("/health") };
-    let answer = client.send(&health).await;
+    let health = endpoints::GET_HEALTH.call();
+    let answer = client.call(&health).await;
     let took = session.clock().monotonic() - began;
-    let todo = "is `pd serve` running there, and is the address right? `pd context show` shows it";
+    let todo = "check that `pd serve` is running and that the URL in `pd context show` is correct";
     match answer {
         Ok(_) | Err(Error::Unavailable { status: 503, .. }) if took > SLOW_ANSWER => {
-            let says = format!("{shown} answers, after {} ms", took.as_millis());
-            (Finding::warn("server", says, "check the network, and the load in `pd status`"), true)
+            let says = format!("{shown} took {} ms to respond", took.as_millis());
+            (Finding::warn("server", says, "check the network, and the server load in `pd status`"), true)
         }
         Ok(_) | Err(Error::Unavailable { status: 503, .. }) => {
-            (Finding::ok("server", format!("{shown} answers within {} ms", took.as_millis() + 1)), true)
+            (Finding::ok("server", format!("{shown} responded within {} ms", took.as_millis() + 1)), true)
         }
-        Err(Error::Untrusted { url, reason, remedy: cure }) => {
-            (Finding::fail("server", format!("cannot trust {url}: {reason}"), cure), false)
-        }
+        Err(Error::Untrusted { url, reason, remedy: cure }) => (
+            Finding::fail("server", format!("cannot verify the TLS certificate of {url}: {reason}"), cure),
+            false,
+        ),
         Err(
             error @ (Error::Unreachable { .. }
             | Error::Unavailable { .. }
@@ -101,7 +104,7 @@ async fn reach(session: &Session, door: Target) -> (Finding, bool) {
             | Error::Setup(_)),
         ) => (Finding::fail("server", error.to_string(), todo), false),
         // Another program with the same API lacks this page, but it has answered.
-        Err(_) => (Finding::ok("server", format!("{shown} answers, but reports no health")), true),
+        Err(_) => (Finding::ok("server", format!("{shown} responded, but did not report its health")), true),
     }
 }
 
@@ -109,46 +112,50 @@ async fn reach(session: &Session, door: Target) -> (Finding, bool) {
 async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
     let mut findings = vec![token_owner(client).await];
     let asked = session.clock().now();
-    let status = match client.one::<Status>(&Request::get("/status")).await {
+    let status = match client.one(&endpoints::GET_STATUS.call()).await {
         Ok(status) => status,
         Err(Error::NotFound { .. }) => {
-            findings.push(Finding::ok("status", "the server has none: it is not `pd`"));
+            findings.push(Finding::ok("status", "not available, because this is not a pd server"));
             return findings;
         }
         Err(error) => {
-            findings.push(Finding::fail("status", error.to_string(), "check the token, or use another one"));
+            findings.push(Finding::fail(
+                "status",
+                error.to_string(),
+                "check the token, or use a different one",
+            ));
             return findings;
         }
     };
     findings.extend(clock(&status, asked, session.clock().now()));
     findings.push(version(&status));
     if let Some(advice) = upgrade_advice(&status) {
-        findings.push(Finding::warn("upgrade", "the upgrade is not finished", advice));
+        findings.push(Finding::warn("upgrade", "the upgrade is incomplete", advice));
     }
     findings.extend(status_findings(&status));
     findings.extend(status.process.safeguards.iter().flat_map(safeguards));
-    let check = Request::get("/check").with("weeks", "4");
+    let check = endpoints::CHECK_COVERAGE.call().with(param::WEEKS, "4");
     match client.one::<Check>(&check).await {
         Ok(check) => findings.extend(policy_findings(&check)),
-        Err(error) => findings.push(Finding::warn("reach", error.to_string(), "`pd check` asks again")),
+        Err(error) => findings.push(Finding::warn("reach", error.to_string(), "run `pd check` to retry")),
     }
     match MailRelays::test(client).await {
         Ok(relays) => findings.extend(mail(&relays)),
-        Err(error) => findings.push(Finding::warn("mail", error.to_string(), "`pd check` asks again")),
+        Err(error) => findings.push(Finding::warn("mail", error.to_string(), "run `pd check` to retry")),
     }
     findings
 }
 
 async fn token_owner(client: &Client) -> Finding {
     if client.target().token.is_none() {
-        return Finding::fail("token", "there is none", TOKEN_HINT);
+        return Finding::fail("token", "no token is configured", TOKEN_HINT);
     }
-    match client.one::<User>(&Request::get("/users/me")).await {
-        Ok(user) => Finding::ok("token", format!("of {}, {}", user.name, user.role)),
+    match client.one(&endpoints::GET_CURRENT_USER.call()).await {
+        Ok(user) => Finding::ok("token", format!("belongs to {} ({})", user.name, user.role)),
         // An account token has no user.
-        Err(Error::Refused { status: 400, .. }) => Finding::ok("token", "of the account, not of a user"),
+        Err(Error::Refused { status: 400, .. }) => Finding::ok("token", "account token, not tied to a user"),
         Err(error @ Error::Auth { .. }) => {
-            let todo = "`pd context add NAME --url URL --token-file FILE --force` gives the context another";
+            let todo = "replace the token with `pd context add NAME --url URL --token-file FILE --force`";
             Finding::fail("token", error.to_string(), todo)
         }
         Err(error) => Finding::warn("token", error.to_string(), "try again"),
@@ -163,22 +170,26 @@ fn clock(status: &Status, before: Timestamp, after: Timestamp) -> Option<Finding
     let (off, which) =
         if theirs > ours { (theirs.since(ours), "ahead of") } else { (ours.since(theirs), "behind") };
     Some(if off <= CLOCK_DIFFERENCE_MAX + round / 2 {
-        Finding::ok("clock", format!("the server's is {} ms {which} this machine's", off.as_millis()))
+        Finding::ok("clock", format!("the server clock is {} ms {which} this machine", off.as_millis()))
     } else {
-        let says = format!("the server's is {} s {which} this machine's", off.as_secs());
-        Finding::warn("clock", says, "synchronize both clocks by NTP: all times are off by as much")
+        let says = format!("the server clock is {} s {which} this machine", off.as_secs());
+        Finding::warn(
+            "clock",
+            says,
+            "synchronize both clocks with NTP; until then, all times are off by this amount",
+        )
     })
 }
 
 fn version(status: &Status) -> Finding {
     let (theirs, ours) = (&status.process.version, env!("CARGO_PKG_VERSION"));
     if theirs == ours {
-        Finding::ok("version", format!("{ours} on both sides"))
+        Finding::ok("version", format!("client and server are both {ours}"))
     } else {
         Finding::warn(
             "version",
-            format!("{ours} here, {theirs} there"),
-            "install the same version on both, the server first",
+            format!("client is {ours}, server is {theirs}"),
+            "install the same version on both, starting with the server",
         )
     }
 }
@@ -188,43 +199,79 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     let process = &status.process;
     let mut findings = Vec::new();
     if process.health.ready {
-        findings.push(Finding::ok("ready", format!("{} can page", process.node)));
+        findings.push(Finding::ok("ready", format!("{} can send pages", process.node)));
     }
+    let advice = if process.buffer.as_ref().is_some_and(|buffer| buffer.events > 0) {
+        "fix this problem; until then, the server sends only outage pages"
+    } else {
+        "fix this problem so that the server can send pages"
+    };
     for reason in &process.health.why_not {
-        findings.push(Finding::fail("ready", reason, "this server cannot page until this is fixed"));
+        findings.push(Finding::fail("ready", reason, advice));
     }
     findings.extend(status.processes.iter().filter_map(|report| peer(report, status)));
+    findings.extend(outage_buffers(status));
     findings.extend(process.stages.iter().filter_map(stage));
     if process.health.ready && findings.iter().all(|finding| finding.what != "work") {
-        findings.push(Finding::ok("work", "all stages are up to date"));
+        findings.push(Finding::ok("work", "no processing backlog"));
     }
-    findings.extend(process.stores.iter().map(store));
-    findings.extend(providers(process));
+    let is_news = |it: &&Store| it.error.is_some() || !repeats_risk(it, &process.stores);
+    findings.extend(process.stores.iter().filter(is_news).map(store));
+    findings.extend(providers(&status.providers()));
     if let pressure @ ("busy" | "overloaded") = process.load.pressure.as_str() {
         findings.push(Finding::warn(
             "load",
             pressure,
-            "`pd status` shows what waits; docs/drills.md explains it",
+            "run `pd status` to see the backlog; see docs/operations/drills.md for background",
         ));
     }
     for job in &process.jobs {
         if let Some(failure) = &job.failure {
-            let says = format!("{}: its last round failed: {failure}", job.name);
-            findings.push(Finding::warn("job", says, "`pd status --jobs` shows whether the next one does"));
+            let says = format!("{}: the last run failed: {failure}", display_name(&job.name));
+            findings.push(Finding::warn(
+                "job",
+                says,
+                "run `pd status --jobs` to check whether the next run succeeds",
+            ));
         }
     }
     if let total @ 1.. = status.quarantine.total {
-        let says = format!("{total} inputs could not be processed");
+        let says = format!("inputs quarantined after processing errors: {total}");
         findings.push(Finding::warn(
             "quarantine",
             says,
-            "`pd status` shows the latest and why; please report it",
+            "run `pd status` to see the most recent ones and their errors; unless a routing key was wrong, please report this as a bug",
         ));
     }
     for hint in &process.hints {
-        findings.push(Finding::warn("hint", hint, "`pd status` has more"));
+        findings.push(Finding::warn("hint", hint, "run `pd status` for details"));
     }
     findings
+}
+
+/// Other servers are known only from their last report, which they cannot write during an outage.
+fn outage_buffers(status: &Status) -> Vec<Finding> {
+    let peers = status.processes.iter().map(|report| &report.process);
+    let servers =
+        std::iter::once(&status.process).chain(peers.filter(|peer| peer.node != status.process.node));
+    let finding = |server: &Process| {
+        let buffer = server.buffer.as_ref().filter(|buffer| buffer.enabled || buffer.events > 0)?;
+        if buffer.events == 0 {
+            let is_own = server.node == status.process.node;
+            return is_own.then(|| Finding::ok("buffer", "the outage buffer is enabled and empty"));
+        }
+        if let Some(rejections) = rejections(buffer) {
+            let problem = format!("{}: {rejections}", server.node);
+            return Some(Finding::fail(
+                "buffer",
+                problem,
+                "restore the database, and consider a larger `[buffer] size`",
+            ));
+        }
+        let problem = format!("events waiting in the outage buffer of {}: {}", server.node, buffer.events);
+        Some(Finding::warn("buffer", problem, "keep that server and its disk until it has replayed them"))
+    };
+    servers.filter_map(finding).collect()
 }
 
 /// A problem of another server.
@@ -240,7 +287,7 @@ fn peer(report: &ProcessReport, status: &Status) -> Option<Finding> {
             "restore the database connection",
         ));
     }
-    let advice = "start it again; a server that was removed is forgotten after 30 days";
+    let advice = "restart that server; decommissioned servers are removed from this list after 30 days";
     if let Some(downtime) = report.downtime(status.time()) {
         let problem = format!("{node} is down; it last reported at {}", report.told_at);
         return Some(if downtime < REMOVED_AFTER {
@@ -253,38 +300,42 @@ fn peer(report: &ProcessReport, status: &Status) -> Option<Finding> {
         return Some(Finding::warn("peer", format!("{node} was stopped at {}", report.told_at), advice));
     }
     let reason = health.why_not.first()?;
-    Some(Finding::fail("peer", format!("{node} cannot page: {reason}"), "check that server's log"))
+    Some(Finding::fail("peer", format!("{node} cannot send pages: {reason}"), "check that server's log"))
 }
 
 fn safeguards(has: &Safeguards) -> Vec<Finding> {
     let mut findings = vec![match has.has_heartbeat {
-        true => Finding::ok("watch", "another system gets the server's heartbeat"),
+        true => Finding::ok("watch", "the server sends a heartbeat to an external monitor"),
         false => Finding::warn(
             "watch",
-            "nobody notices if the server's machine is down",
+            "no external monitor will notice if the server goes down",
             "set `heartbeat` in [watch]",
         ),
     }];
     if !has.compares_clock {
         findings.push(Finding::warn(
             "watch",
-            "nobody notices if the server's clock is wrong",
+            "the server clock is not checked against an external source",
             "set `clock_url` in [watch]",
         ));
     }
     findings.extend(has.makes_backups.map(|makes_backups| match (makes_backups, &has.last_backup_at) {
         (false, _) => Finding::warn(
             "backup",
-            "the server makes none",
-            "set `dir` in [backup], unless a job runs `pd backup`",
+            "no backups are scheduled",
+            "set `dir` in [backup], unless you already run `pd backup` on a schedule",
         ),
-        (true, None) => {
-            Finding::warn("backup", "there is none yet", "`pd status` shows why, if one has failed")
+        (true, None) => Finding::warn(
+            "backup",
+            "no backup has been created yet",
+            "run `pd status` to check whether a backup failed",
+        ),
+        (true, Some(at)) => {
+            Finding::ok("backup", format!("the latest backup was created and verified at {at}"))
         }
-        (true, Some(at)) => Finding::ok("backup", format!("the latest was made and checked at {at}")),
     }));
     findings.extend(
-        has.certificate_until.as_ref().map(|until| Finding::ok("certificate", format!("ends at {until}"))),
+        has.certificate_until.as_ref().map(|until| Finding::ok("certificate", format!("expires at {until}"))),
     );
     findings
 }
@@ -294,24 +345,28 @@ fn stage(stage: &Stage) -> Option<Finding> {
     if let Some(reason) = &stage.stopped {
         return Some(Finding::fail(
             "work",
-            format!("stage {name} has stopped: {reason}"),
-            "start the server again",
+            format!("processing has stopped ({name}): {reason}"),
+            "restart the server",
         ));
     }
     let oldest = stage.oldest_undone_seconds;
     (oldest > OVERDUE_SECONDS).then(|| {
-        let says = format!("stage {name} is behind: its oldest work is {oldest:.0} s old");
-        Finding::fail("work", says, "`pd status` shows how many inputs wait, and the state of the store")
+        let says = format!("processing is delayed ({name}): the oldest pending item is {oldest:.0} s old");
+        Finding::fail("work", says, "run `pd status` to see the backlog and the state of the store")
     })
 }
 
 fn store(store: &Store) -> Finding {
-    let name = format!("{} at {}", store.name, store.url);
+    let name = format!("{} at {}", display_name(&store.name), store.url);
     if let Some(error) = &store.error {
         return Finding::fail("store", format!("{name}: {error}"), "check the disk or the database");
     }
     if let Some(risk) = &store.risk {
-        return Finding::fail("store", format!("{name}: {risk}"), "`pd store check` shows each host");
+        return Finding::fail(
+            "store",
+            format!("{}: {risk}", store.url),
+            "run `pd store check` for details on each host",
+        );
     }
     let down: Vec<&str> =
         store.nodes.iter().filter(|node| !node.up).map(|node| node.address.as_str()).collect();
@@ -319,24 +374,31 @@ fn store(store: &Store) -> Finding {
     match store.margin {
         Some(margin) if margin <= 0 => Finding::fail(
             "store",
-            format!("{name}: no more nodes may be lost{away}"),
-            "restore nodes before another one is lost",
+            format!("{name}: cannot tolerate another node failure{away}"),
+            "restore the failed nodes before another one fails",
         ),
-        Some(margin) if !down.is_empty() => {
-            Finding::warn("store", format!("{name}: {margin} more nodes may be lost{away}"), "restore them")
+        Some(margin) if !down.is_empty() => Finding::warn(
+            "store",
+            format!("{name}: can tolerate {}{away}", count_of(margin, "more node failure")),
+            "restore the failed nodes",
+        ),
+        Some(margin) => {
+            Finding::ok("store", format!("{name}: can tolerate {}", count_of(margin, "node failure")))
         }
-        Some(margin) => Finding::ok("store", format!("{name}: {margin} nodes may be lost")),
         None => Finding::ok("store", name),
     }
 }
 
 /// Providers with a problem, except for mail relays, which are tested. It is a failure if a channel has no other.
-fn providers(process: &Process) -> Vec<Finding> {
-    let all = process.providers.iter().filter(|provider| provider.channel != "email");
+fn providers(providers: &[Provider]) -> Vec<Finding> {
+    let all = providers.iter().filter(|provider| provider.channel != "email");
     let finding = |provider: &Provider| {
         let says = format!("{} ({}): {}", provider.name, provider.channel, provider.problem.as_ref()?);
-        let todo = provider.todo.as_deref().unwrap_or("check the network to it; messages are tried again");
-        let mut others = process.providers.iter().filter(|other| other.channel == provider.channel);
+        let todo = provider
+            .todo
+            .as_deref()
+            .unwrap_or("check connectivity to the provider; notifications will be retried");
+        let mut others = providers.iter().filter(|other| other.channel == provider.channel);
         let is_last = others.all(|other| other.problem.is_some());
         Some(if is_last {
             Finding::fail("provider", says, todo)
@@ -351,7 +413,8 @@ fn providers(process: &Process) -> Vec<Finding> {
 fn mail(relays: &MailRelays) -> Vec<Finding> {
     let problems = relays.problems();
     if problems.is_empty() {
-        let taken = || Finding::ok("mail", format!("{} of {0} relays accept the server", relays.len()));
+        let taken =
+            || Finding::ok("mail", format!("{} of {0} relays accept email from the server", relays.len()));
         return (relays.len() > 0).then(taken).into_iter().collect();
     }
     let told = problems.into_iter().map(|(says, todo)| {
@@ -370,7 +433,12 @@ fn policy_findings(check: &Check) -> Vec<Finding> {
         .iter()
         .take(SHOWN)
         .map(|found| {
-            let (says, todo) = (&found.summary, "`pd check` shows when");
+            let says = &found.summary;
+            let todo = if found.spans.is_empty() {
+                "fix this, then run `pd check` to confirm"
+            } else {
+                "run `pd check` to see the affected times"
+            };
             if found.severity == "problem" {
                 Finding::fail("reach", says, todo)
             } else {
@@ -380,90 +448,10 @@ fn policy_findings(check: &Check) -> Vec<Finding> {
         .collect();
     let more = check.findings.len().saturating_sub(SHOWN) + check.more;
     if more > 0 {
-        findings.push(Finding::warn("reach", format!("and {more} more"), "`pd check` lists them"));
+        findings.push(Finding::warn("reach", format!("and {more} more"), "run `pd check` for the full list"));
     }
     findings
 }
 
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use super::super::State;
-    use super::*;
-    use pd_wire::tolerant::read;
-    use serde_json::json;
-
-    fn states(findings: &[Finding]) -> Vec<(&str, State)> {
-        findings.iter().map(|finding| (finding.what, finding.state)).collect()
-    }
-
-    #[test]
-    fn a_server_that_is_well_is_fine() {
-        let status = json!({"ready": true, "node": "a", "stages": [{"name": "incidents", "oldest_undone_seconds": 0.1}],
-            "stores": [{"name": "doors", "url": "sqlite:a.db"}], "load": {"pressure": "none"}});
-        assert_eq!(
-            states(&status_findings(&read(&status).unwrap())),
-            [("ready", State::Ok), ("work", State::Ok), ("store", State::Ok)]
-        );
-    }
-
-    #[test]
-    fn everything_that_the_server_complains_of_is_told() {
-        let status = json!({"ready": false, "why_not": ["the disk is full"], "hints": ["the clock is off"],
-            "stages": [{"name": "notify", "oldest_undone_seconds": 61.0}, {"name": "incidents", "stopped": "because"}],
-            "stores": [{"name": "doors", "url": "c", "error": "gone"}, {"name": "archive", "url": "c", "margin": 0},
-                {"name": "notify", "url": "c", "margin": 1, "nodes": [{"address": "10.0.0.1", "up": false}]}],
-            "load": {"pressure": "busy"}, "jobs": [{"name": "purge", "failure": "x"}], "quarantine": {"total": 2}});
-        assert_eq!(
-            states(&status_findings(&read(&status).unwrap())),
-            [
-                ("ready", State::Fail),
-                ("work", State::Fail),
-                ("work", State::Fail),
-                ("store", State::Fail),
-                ("store", State::Fail),
-                ("store", State::Warn),
-                ("load", State::Warn),
-                ("job", State::Warn),
-                ("quarantine", State::Warn),
-                ("hint", State::Warn),
-            ]
-        );
-    }
-
-    #[test]
-    fn a_provider_fails_if_it_is_the_last_of_its_channel() {
-        let provider = |channel, name, problem: Option<&str>| json!({"channel": channel, "name": name, "problem": problem});
-        let status = json!({"providers": [provider("email", "smtp://mx:25", Some("denied")), provider("sms", "a", None),
-            provider("sms", "b", Some("no balance")), provider("phone", "a", Some("no balance"))]});
-        let found = providers(&read(&status).unwrap());
-        assert_eq!(states(&found), [("provider", State::Warn), ("provider", State::Fail)]);
-        assert_eq!(found[0].says, "b (sms): no balance");
-    }
-
-    #[test]
-    fn gaps_fail_and_warnings_warn() {
-        let check = json!({"problems": 1, "warnings": 1, "more": 2,
-            "findings": [{"severity": "problem", "summary": "a gap"}, {"severity": "warning", "summary": "one mail only"}]});
-        let found = states(&policy_findings(&read(&check).unwrap()))
-            .into_iter()
-            .map(|(_, state)| state)
-            .collect::<Vec<_>>();
-        assert_eq!(found, [State::Fail, State::Warn, State::Warn]);
-        assert_eq!(states(&policy_findings(&Check::default())), [("reach", State::Ok)]);
-    }
-
-    #[test]
-    fn a_clock_that_is_off_is_told_by_how_much() {
-        let at = |text: &str| Timestamp::parse(text).unwrap();
-        let (before, after) = (at("2026-11-27T20:00:00Z"), at("2026-11-27T20:00:01Z"));
-        for (now, state, says) in [
-            ("2026-11-27T20:00:00.600Z", State::Ok, "100 ms ahead"),
-            ("2026-11-27T20:00:10.500Z", State::Warn, "10 s ahead"),
-            ("2026-11-27T19:59:30.500Z", State::Warn, "30 s behind"),
-        ] {
-            let finding = clock(&read(&json!({"now": now})).unwrap(), before, after).unwrap();
-            assert!(finding.state == state && finding.says.contains(says), "{finding:?}");
-        }
-    }
-}
+mod tests;

@@ -6,11 +6,15 @@ use pd_wire::status::{ProcessReport, Status, Store};
 use crate::output::{TimeFormat, Tone, escape};
 
 /// Follows a store's line: how many nodes are up, and how many may still be lost. Empty for a file.
-pub(super) fn nodes_line(store: &Store) -> String {
+pub(super) fn nodes_line(store: &Store, with_risk: bool) -> String {
     let nodes = &store.nodes;
     if nodes.is_empty() {
         let primary = store.primary.as_ref().map(|host| format!("; primary {}", escape(host)));
-        let risk = store.risk.as_ref().map(|risk| Tone::Bad.paint(&format!("; {}", escape(risk))));
+        let risk = store
+            .risk
+            .as_ref()
+            .filter(|_| with_risk)
+            .map(|risk| Tone::Bad.paint(&format!("; {}", escape(risk))));
         return primary.into_iter().chain(risk).collect();
     }
     let down: Vec<String> = nodes
@@ -20,9 +24,9 @@ pub(super) fn nodes_line(store: &Store) -> String {
         .collect();
     let up = format!("; {} of {} nodes up", nodes.len() - down.len(), nodes.len());
     let margin = match store.margin {
-        Some(margin @ ..0) => Tone::Bad.paint(&format!(", {} missing for a quorum", -margin)),
-        Some(0) => Tone::Bad.paint(", none more may be lost"),
-        Some(margin) => format!(", {margin} more may be lost"),
+        Some(margin @ ..0) => Tone::Bad.paint(&format!(", {} short of quorum", -margin)),
+        Some(0) => Tone::Bad.paint(", one more node failure loses quorum"),
+        Some(margin) => format!(", can lose {margin} more"),
         None => String::new(),
     };
     let missing = if down.is_empty() {
@@ -42,15 +46,15 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
         return format!("process {}: {state}; pd {}\n", escape(&process.node), escape(&process.version));
     }
     let state = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
-    let this = if is_this { " (this one)" } else { "" };
+    let this = if is_this { " (this server)" } else { "" };
     let report_age = Timestamp::parse(&report.told_at)
         .filter(|_| !is_this)
         .map_or(0.0, |at| status.time().since(at).as_secs_f64());
     let mut out = format!(
-        "process {}{this}: {state}; pd {}, up since {}\n",
+        "process {}{this}: {state}; pd {}, started {}\n",
         escape(&process.node),
         escape(&process.version),
-        moment.show(&process.started_at),
+        moment.phrase(&process.started_at),
     );
     for stage in &process.stages {
         let name = escape(&stage.name);
@@ -59,15 +63,16 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
             continue;
         }
         let works = stage.works_on.as_deref().unwrap_or_default();
-        let does = if works.is_empty() { "follows".to_owned() } else { escape(&works.join(", ")) };
+        let works: Vec<_> = works.iter().map(|work| work_text(work)).collect();
+        let does = if works.is_empty() { "standby".to_owned() } else { escape(&works.join(", ")) };
         let oldest = match stage.oldest_undone_seconds {
-            age if age > 0.0 => format!(", oldest work {age:.1}s old"),
+            age if age > 0.0 => format!(", oldest pending {age:.1}s"),
             _ => String::new(),
         };
         let replica = stage
             .replica_age_seconds
             .map_or(String::new(), |age| format!(", as of {:.1}s ago", age + report_age));
-        out += &format!("  {name} at {}{replica}: {does}{oldest}\n", stage.position);
+        out += &format!("  {name} at position {}{replica}: {does}{oldest}\n", stage.position);
     }
     if !is_this {
         for reason in process.health.why_not.iter().chain(&process.hints) {
@@ -75,6 +80,13 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
         }
     }
     out
+}
+
+fn work_text(work: &str) -> String {
+    match work.strip_prefix("sending ") {
+        Some(channel) => format!("sending {channel} notifications"),
+        None => super::display_name(work).to_owned(),
+    }
 }
 
 /// The state of another server whose last report no longer describes it.
@@ -85,6 +97,6 @@ fn absent_state(report: &ProcessReport, status: &Status, moment: &TimeFormat) ->
     } else if report.process.has_exited {
         Some(Tone::Warning.paint(&format!("stopped {last_seen}")))
     } else {
-        report.downtime(status.time()).map(|_| Tone::Bad.paint(&format!("silent since {last_seen}")))
+        report.downtime(status.time()).map(|_| Tone::Bad.paint(&format!("not reporting since {last_seen}")))
     }
 }

@@ -13,12 +13,13 @@ Examples:
   $ pd store check --config /etc/pd/pd.toml
   $ pd store check 'cassandra://10.0.0.1/pd?dc=dc1' -o json";
 
-/// Check stores
+/// Check the health of the stores
 ///
-/// Of PostgreSQL: each host, what its replication survives, its clock, and the time of an append from here.
-/// Of Cassandra: releases, replication, schema, clocks, commit logs, Paxos variant, the time of an append from here,
-/// and how many more nodes may be lost. Of a file: integrity and free space. The server may run meanwhile. The exit
-/// code is 1 if a store must not be relied on.
+/// For PostgreSQL, checks each host, the failures that its replication can survive, its clock, and write latency from
+/// this machine. For Cassandra, checks versions, replication, schema, clocks, commit logs, the Paxos variant, write
+/// latency, and how many more node failures the cluster can tolerate. For SQLite, checks integrity and free disk space.
+///
+/// Safe to run while the server is running. Exits with code 1 if a store is not safe to rely on.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {

@@ -9,31 +9,32 @@ use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
-  From files to PostgreSQL, after `pd store init`:
+  From SQLite to PostgreSQL, after running `pd store init`:
   $ pd store copy sqlite:pd.db postgres://pd@db1,db2/pd --data /var/lib/pd
 
-  From a file to a cluster, whose keyspace `pd store init` has created:
+  From SQLite to Cassandra, after creating the keyspace with `pd store init`:
   $ pd store copy sqlite:pd.db 'cassandra://10.0.0.1,10.0.1.1/pd?dc=dc1' --data /var/lib/pd
 
   From one configuration to another:
   $ pd store copy /etc/pd/pd.toml /etc/pd/next.toml";
 
-/// Move a stopped installation to other stores
+/// Migrate a stopped installation to different stores
 ///
-/// FROM and TO are URLs as of `default` in [store], or configuration files with a [store]. Stop all servers first.
-/// After an interruption, the same command continues. At the end both sides are read again and compared; then FROM is
-/// closed for good, with a note of where it went, and no server accepts it any more. The data directory stays in use:
-/// it holds the key.
+/// FROM and TO are store URLs, in the same format as `default` in [store], or configuration files with a [store]
+/// section. Stop all servers first. If the copy is interrupted, run the same command again to resume.
+///
+/// After copying, pd reads back and compares both sides. It then permanently seals FROM and records the new location
+/// there, so that no server can use it again. Keep the data directory, because it still holds the key file.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {
-    /// Current stores
+    /// Source stores
     #[arg(value_name = "FROM")]
     from: StoreLocation,
-    /// New stores, which must never have been used
+    /// Destination stores, which must never have been used
     #[arg(value_name = "TO")]
     to: StoreLocation,
-    /// Move even if processes on a cluster ran within the last minute
+    /// Migrate even if a server in the cluster was running within the last minute, or has not replayed its outage buffer
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -64,8 +65,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 fn describe(moved: &MoveSummary) -> String {
     let MoveSummary { from, to, journals, entries, incidents } = moved;
     format!(
-        "moved {journals} journals with {entries} entries and {incidents} archived incidents\nfrom\t{}\nto\t{}\n\
-         both sides were compared and are equal; configure `to` as [store] and start the server",
+        "moved {journals} journals with {entries} entries and {incidents} archived incidents\nfrom\t{}\n\
+         to\t{}\nverified that both sides match; point [store] at the destination and start the server",
         from.join(", "),
         to.join(", ")
     )

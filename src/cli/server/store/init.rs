@@ -18,24 +18,24 @@ Examples:
   One database:
   $ pd store init postgres://pd@localhost/pd
 
-  One keyspace, with the replicas that you want:
+  One keyspace, with custom replication:
   $ pd store init cassandra://10.0.0.1,10.0.1.1/pd --replication dc1=2,dc2=2,dc3=1";
 
-/// Create the tables on PostgreSQL or Cassandra
+/// Create the tables in PostgreSQL or Cassandra
 ///
-/// On PostgreSQL they are in the schema `pd`, or the one that the URL names. On Cassandra, without --replication, five
-/// replicas (or one for each node, if there are fewer) are spread over the cluster's datacenters. Existing tables stay; a
-/// keyspace that differs is not changed.
+/// In PostgreSQL, tables are created in the `pd` schema unless the URL specifies another. In Cassandra, the default is
+/// five replicas (or one per node, in smaller clusters) spread across the datacenters. Existing tables are kept, and an
+/// existing keyspace with different settings is left unchanged.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {
     /// Store to set up [default: all configured stores]
     #[arg(value_name = "URL")]
     store: Option<StoreUrl>,
-    /// Number of replicas in each datacenter of Cassandra
+    /// Number of replicas in each Cassandra datacenter
     #[arg(long, value_name = "DC=N,...")]
     replication: Option<Replication>,
-    /// Also copy this key file into the data directory: all servers of an installation need the same
+    /// Also copy this key file into the data directory; all servers in an installation need the same key
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
     #[command(flatten)]
@@ -45,8 +45,8 @@ pub(super) struct Args {
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let stores = super::stores(&args.place, args.store)?;
     if args.replication.is_some() && !stores.has_cassandra() && stores.are_shared() {
-        let cure = "for PostgreSQL, declare `replication` in [store.postgres]";
-        anyhow::bail!(CliError::usage("--replication is for Cassandra", cure));
+        let cure = "for PostgreSQL, set `replication` in [store.postgres]";
+        anyhow::bail!(CliError::usage("--replication only applies to Cassandra", cure));
     }
     if let Some(key_file) = &args.key_file {
         let installation = args.place.installation(session)?;
@@ -71,12 +71,12 @@ fn line(done: &InitResult) -> String {
     let store = &done.store;
     match &done.replication {
         None if matches!(store.parse(), Ok(StoreUrl::Sqlite(_))) => {
-            format!("{store}: a file, which `pd serve` creates")
+            format!("{store}: nothing to do; `pd serve` creates SQLite databases automatically")
         }
         Some(replication) if done.keyspace => {
             format!("{store}: created the keyspace ({replication}) and {} tables", done.tables.len())
         }
-        _ if done.tables.is_empty() => format!("{store}: already complete"),
+        _ if done.tables.is_empty() => format!("{store}: already initialized"),
         None => format!("{store}: created {} tables", done.tables.len()),
         Some(_) => format!("{store}: created the missing tables {}", done.tables.join(", ")),
     }

@@ -9,25 +9,25 @@ use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
-  A single server, which may run meanwhile and uses the new key after a restart:
+  On a single server (it can keep running, and uses the new key after a restart):
   $ pd store rotate-key --data /var/lib/pd
 
-  On a cluster, each step on one node:
+  In a cluster, run each command on one node:
   $ pd store rotate-key --data /var/lib/pd
-  (copy /var/lib/pd/key to every node, and restart each)
+  (copy /var/lib/pd/key to every node, then restart them)
   $ pd store rotate-key --data /var/lib/pd --finish
-  (copy it once more, and restart each)";
+  (copy the file and restart the nodes again)";
 
-/// Replace the key that seals contact data and signs links
+/// Rotate the key that encrypts contact details and signs links
 ///
-/// The key file keeps the previous keys, so everything can still be opened; new data are sealed with the new key, and
-/// the server seals users' keys again when it starts. Links that were sent stay valid for their time; `pd key
-/// revoke-links` ends them. Older backups hold the key file that fits them. Releases without key rotation cannot read
-/// the file afterwards.
+/// Previous keys stay in the key file, so existing data can still be decrypted. New data is encrypted with the new key,
+/// and the server re-encrypts per-user keys on startup. Links that were already sent remain valid until they expire, or
+/// until you run `pd key revoke-links`. Older backups contain their own key file. Releases that predate key rotation
+/// cannot read the rotated file.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {
-    /// On a cluster: use the new key, which every node must have
+    /// In a cluster, activate the new key once every node has it
     #[arg(long)]
     finish: bool,
     #[command(flatten)]
@@ -41,12 +41,13 @@ pub(super) fn run(session: &mut Session, args: &Args) -> anyhow::Result<Exit> {
     let (state, said) = match rotated {
         RotationResult::Prepared => (
             "announced",
-            "it has a new key, which is not used yet: copy it to every node, restart each, and run this with --finish",
+            "added a new key, which is not active yet; copy the file to every node, restart them, then \
+             rerun with --finish",
         ),
         RotationResult::Done if args.finish => {
-            ("done", "the new key is in use: copy the file to every node, and restart each")
+            ("done", "activated the new key; copy the file to every node and restart them")
         }
-        RotationResult::Done => ("done", "it has a new key, which the server uses after a restart"),
+        RotationResult::Done => ("done", "added a new key; restart the server to start using it"),
     };
     let object = json!({ "path": path, "state": state });
     let now = session.now();

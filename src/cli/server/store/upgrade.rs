@@ -1,10 +1,8 @@
 //! `pd store upgrade`: switches stored data to the newest format.
 
-use http::Method;
-use pd_client::Request;
+use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::status::{Format, Status};
-use serde_json::json;
+use pd_wire::status::Format;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
@@ -29,7 +27,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let status = client.one::<Status>(&Request::get("/status")).await?;
+    let status = client.one(&endpoints::GET_STATUS.call()).await?;
     // The first release reports no formats.
     let format = status.format.max(1);
     let newest = status.target_format();
@@ -53,7 +51,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if let Some(exit) = args.dry.report(session, "format", &wanted, &what)? {
         return Ok(exit);
     }
-    let switched = client.submit::<Format>(Method::PUT, "/format", json!(One(wanted))).await?;
+    let switched = client.submit(endpoints::SET_FORMAT.send(One(wanted))).await?;
     let said = |_: &_| format!("upgraded the data to storage format {}", switched.version);
     session.out.object("format", &switched, said, now)?;
     Ok(Exit::Ok)

@@ -4,13 +4,12 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use http::Method;
 use pd_base::details::Details;
 use pd_base::integration::IntegrationKind;
-use pd_client::Request;
 use pd_senders::Translator;
-use pd_wire::rest::event_rule::{Route, RouteTest};
-use serde_json::{Value, json};
+use pd_wire::endpoints;
+use pd_wire::rest::event_rule::RouteTest;
+use serde_json::Value;
 
 use super::{KindParser, Named, find, kind_of, read_settings};
 use crate::error::{CliError, Exit};
@@ -26,24 +25,24 @@ Examples:
   $ pd integration test body.json --settings azure-monitor.toml
   $ pd integration test alarm.eml --service shop --integration email";
 
-/// Show what would come of a body or a mail
+/// Preview how a payload or email is parsed
 ///
-/// Nothing is stored, and signatures are not checked. Without --service, no server is needed.
+/// Nothing is stored and signatures are not checked. No server is needed unless you pass --service.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {
-    /// File with the body or the mail; `-` reads standard input
+    /// File containing the payload or email; `-` reads standard input
     file: PathBuf,
-    /// What has sent it, if that cannot be told from the file
+    /// Type of alert source, if it cannot be detected from the file
     #[arg(long, value_parser = KindParser)]
     kind: Option<IntegrationKind>,
-    /// TOML file with templates, or with rules for mail
+    /// TOML file with templates or email rules
     #[arg(long, value_name = "FILE")]
     settings: Option<PathBuf>,
-    /// Also show what this service would do
+    /// Also show how this service would handle the event
     #[arg(long, value_name = "SERVICE", requires = "integration")]
     service: Option<String>,
-    /// Integration of that service, by name or id
+    /// Name or ID of the integration on that service
     #[arg(long, requires = "service", conflicts_with = "kind")]
     integration: Option<String>,
 }
@@ -63,13 +62,13 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         server = Some((client, stored.integration_key));
     }
     let translator =
-        Translator::new(&settings).map_err(|error| CliError::usage(error, "correct the settings"))?;
+        Translator::new(&settings).map_err(|error| CliError::usage(error, "fix the settings file"))?;
     let mut result = translator.preview(kind, &body);
     if let Some((client, key)) = server {
         for event in result["events"].as_array_mut().into_iter().flatten() {
             let test = RouteTest { event: with_field(event, "routing_key", &key) };
-            let request = Request::command(Method::POST, "/event_rules/test", json!(test));
-            let route = client.one::<Route>(&Request { repeatable: true, ..request }).await?;
+            let request = endpoints::TEST_ROUTING.send(test);
+            let route = client.one(&request).await?;
             *event = with_field(event, "outcome", &route.summary);
         }
     }

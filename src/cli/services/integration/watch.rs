@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Request, Typed};
+use pd_client::Typed;
 use pd_wire::rest::integration::Arrival;
+use pd_wire::{endpoints, param};
 
 use crate::error::Exit;
 use crate::incidents::follow;
@@ -18,22 +19,22 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// So many earlier arrivals are shown at the start.
 const EARLIER: usize = 20;
 
-/// Print what senders send, and what becomes of it
+/// Watch incoming events and how they are handled
 ///
-/// Refusals are shown, too. Each node knows what came to itself since its start. With `--since`, it also shows what any
-/// node has accepted that had no effect on an alert, with the reason.
+/// Includes rejected requests. Each node shows only what it has received since it started. With `--since`, the output
+/// also includes events accepted by any node that had no effect on an alert, along with the reason.
 #[derive(Debug, clap::Args)]
 #[command(
     after_long_help = "Examples:\n  $ pd integration watch\n  $ pd integration watch shop --once\n  $ pd integration watch --since 2d --once"
 )]
 pub(super) struct Args {
-    /// Leave out what is for other services
+    /// Filter by service
     #[arg(value_name = "SERVICE")]
     service: Option<String>,
-    /// Print the latest arrivals and exit
+    /// Print recent events and exit
     #[arg(long)]
     once: bool,
-    /// Begin at this time (`monday 9:00`) or this long ago (2d)
+    /// Start from this time (`monday 9:00`) or this long ago (2d)
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
     #[command(flatten)]
@@ -63,10 +64,10 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let number = |it: &Typed<Arrival>| it.id.parse::<u64>().ok();
     let (mut last, mut is_following) = (None::<u64>, false);
     loop {
-        let mut request = Request::get("/arrivals").with("after", last.unwrap_or_default().to_string());
+        let mut request = endpoints::LIST_ARRIVALS.call().with(param::AFTER, last.unwrap_or_default());
         if let Some(since) = since.filter(|_| last.is_none()) {
-            request = request.with("since", since.to_iso_millis());
-            request = service.iter().fold(request, |request, name| request.with("service", name));
+            request = request.with(param::SINCE, since.to_iso_millis());
+            request = service.iter().fold(request, |request, name| request.with(param::SERVICE, name));
         }
         let new = client.many::<Arrival>(&request).await?;
         let is_new = |it: &&Typed<Arrival>| {
@@ -74,15 +75,15 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         };
         let mut shown: Vec<_> = new.iter().filter(is_wanted).filter(is_new).cloned().collect();
         match last {
-            None if args.once => return session.list("arrival", &shown, &COLUMNS, "nothing has come yet"),
+            None if args.once => return session.list("arrival", &shown, &COLUMNS, "no events received yet"),
             None => {
                 if since.is_none() {
                     shown.drain(..shown.len().saturating_sub(EARLIER));
                 }
-                session.out.note("watching what comes in; Ctrl-C ends it");
+                session.out.note("watching incoming events; press Ctrl-C to stop");
             }
             Some(last) if is_following && new.first().and_then(number) > Some(last + 1) => {
-                session.out.warn("some arrivals are not shown: too many came, or the server was restarted")
+                session.out.warn("some events are not shown: too many arrived, or the server restarted")
             }
             Some(_) => {}
         }

@@ -1,5 +1,6 @@
 //! Reports about the past: what people carried, how fast services were answered, and which alerts are noise.
 
+pub mod analytics;
 mod noise;
 mod people;
 pub mod promise;

@@ -60,6 +60,10 @@ pub enum MissCause {
         user: UserId,
         delay: Duration,
     },
+    /// The page waited for the end of this outage or failover.
+    Lapse(LapseKind),
+    /// The database was down, and the first notification was an outage page.
+    OutagePage,
     /// A provider was slow or put the message off, or it was bundled with others.
     Waited,
 }
@@ -118,6 +122,13 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
             _ => {}
         }
     }
+    let outage_page_took = first_outage_page(incident).map(|sent_at| sent_at.since(owed_at));
+    if let Some(sooner) = outage_page_took.filter(|sooner| took.is_none_or(|took| *sooner < took)) {
+        if sooner <= PAGE_WITHIN {
+            return FirstPage::InTime;
+        }
+        return FirstPage::Missed(MissedPage { owed_at, took: Some(sooner), cause: MissCause::OutagePage });
+    }
     let is_in_time = |time: Option<Duration>| time.is_some_and(|time| time <= PAGE_WITHIN);
     if is_in_time(took) {
         return FirstPage::InTime;
@@ -133,7 +144,37 @@ pub fn first_page(state: &State, incident: &Incident, now: Timestamp) -> FirstPa
     let waited = decided_at.since(owed_at);
     let decided_late = (waited > PAGE_WITHIN / 2).then_some(MissCause::DecidedLate(waited));
     let cause = decided_late.or(trouble).or_else(|| waiting_rule(state, users)).unwrap_or(MissCause::Waited);
+    let cause = match cause {
+        // These are also what a server failure looks like from the timeline.
+        MissCause::DecidedLate(_) | MissCause::Unconfirmed { .. } | MissCause::Waited => {
+            delaying_lapse(&state.ledger, owed_at, took).map_or(cause, MissCause::Lapse)
+        }
+        _ => cause,
+    };
     FirstPage::Missed(MissedPage { owed_at, took, cause })
+}
+
+/// When a provider first accepted an outage page about the incident.
+fn first_outage_page(incident: &Incident) -> Option<Timestamp> {
+    let sent_at = incident.timeline.iter().filter_map(|entry| match &entry.what {
+        LogEntryKind::OutagePaged(page) if page.was_sent() => Some(page.sent_at),
+        _ => None,
+    });
+    sent_at.min()
+}
+
+/// The outage or failover that ended while the page was waiting.
+fn delaying_lapse(ledger: &Ledger, owed_at: Timestamp, took: Option<Duration>) -> Option<LapseKind> {
+    // The record of a lapse can end slightly after the work has resumed.
+    let waiting = Span { start: owed_at, end: owed_at.plus(took.unwrap_or(SETTLED_AFTER) + PAGE_WITHIN) };
+    let delays = ledger.lapses.iter().filter(|lapse| {
+        let delays_pages =
+            lapse.kind.is_outage() || matches!(lapse.kind, LapseKind::Failover | LapseKind::Buffered { .. });
+        let was_pending = took.is_none_or(|took| lapse.span.start < owed_at.plus(took));
+        delays_pages && was_pending && waiting.contains(lapse.span.end)
+    });
+    let longest = delays.max_by_key(|lapse| lapse.span.end.since(lapse.span.start.max(owed_at)))?;
+    Some(longest.kind.clone())
 }
 
 /// The earliest first rule of these users, if that is too late.
@@ -191,18 +232,29 @@ pub struct Intake<'a> {
     pub lapses: Vec<&'a Lapse>,
 }
 
-/// Events count for the hour of their record, and refusals for the start of their lapse.
+impl Intake<'_> {
+    /// Requests that were sent during an outage may be missing from both counts.
+    pub fn is_complete(&self) -> bool {
+        let is_outage = |kind: &LapseKind| kind.is_outage() || matches!(kind, LapseKind::Buffered { .. });
+        !self.lapses.iter().any(|lapse| is_outage(&lapse.kind))
+    }
+}
+
+/// Accepted events are stored per hour, so they and the rejected ones count from the start of the range's first hour.
 pub fn intake(ledger: &Ledger, range: Span) -> Intake<'_> {
     let (mut refused, mut away, mut lapses) = (0, Vec::new(), Vec::new());
+    let counted = Span { start: hour_of(range.start), end: range.end };
     for lapse in &ledger.lapses {
         match (&lapse.kind, clip(lapse.span, range)) {
-            (LapseKind::Refused { count, .. }, _) if range.contains(lapse.span.start) => refused += count,
+            (LapseKind::Refused { count, .. }, _) if counted.contains(lapse.span.start) => refused += count,
             (LapseKind::Away(_), Some(span)) => away.push(span),
-            (LapseKind::Refused { .. } | LapseKind::Away(_), _) => continue,
+            (LapseKind::Unavailable { .. } | LapseKind::Buffered { .. } | LapseKind::DataLoss, Some(_)) => {}
+            // Stalls and failovers appear only as the cause of a late page.
+            _ => continue,
         }
         lapses.push(lapse);
     }
-    let hours = ledger.accepted.iter().filter(|(hour, _)| (hour_of(range.start)..range.end).contains(*hour));
+    let hours = ledger.accepted.iter().filter(|(hour, _)| counted.contains(**hour));
     // Processes that start together each record the same time.
     let away = merge_spans(away).iter().map(|span| span.end.since(span.start)).sum();
     Intake { accepted: hours.map(|(_, count)| count).sum(), refused, away, lapses }
@@ -314,6 +366,29 @@ mod tests {
                 expected,
                 "{timeline}"
             );
+        }
+    }
+
+    #[test]
+    fn a_page_delayed_by_a_server_failure_is_not_blamed_on_the_provider() {
+        let failed = MissCause::Failed { channel: Channel::Sms, reason: "no balance".into() };
+        let failover = MissCause::Lapse(LapseKind::Failover);
+        for (timeline, (start, end), expected) in [
+            ("paged 0; sent 7", (1, 6), &failover),
+            ("paged 0; unknown 40; sent 41", (37, 40), &failover),
+            ("paged 6; sent 7", (0, 6), &failover),
+            ("paged 0; sent 7", (-9, -1), &MissCause::Waited),
+            ("paged 0; sent 7", (8, 11), &MissCause::Waited),
+            ("paged 0; failed 1; sent 7", (1, 6), &failed),
+        ] {
+            let mut state = State::default();
+            let span = Span { start: at(start), end: at(end) };
+            state.ledger.add_lapse(&Lapse { span, node: "b".into(), kind: LapseKind::Failover });
+            let FirstPage::Missed(page) = first_page(&state, &incident(1, Urgency::High, timeline), at(99))
+            else {
+                panic!("{timeline} is late");
+            };
+            assert_eq!(page.cause, *expected, "{timeline}");
         }
     }
 

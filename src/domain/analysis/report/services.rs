@@ -21,17 +21,22 @@ pub struct Services(pub BTreeMap<Arc<str>, Response>);
 
 impl Services {
     pub fn add(&mut self, service: Arc<str>, incident: &Incident) {
-        let it = self.0.entry(service).or_default();
-        it.incidents += 1;
-        it.pages += super::pages(incident).len();
+        self.0.entry(service).or_default().add(incident);
+    }
+}
+
+impl Response {
+    pub fn add(&mut self, incident: &Incident) {
+        self.incidents += 1;
+        self.pages += super::pages(incident).len();
         let released = incident.timeline.iter().find(|it| matches!(it.what, LogEntryKind::Released { .. }));
         let since = released.map_or(incident.created_at, |it| it.at);
         let acknowledged = incident.timeline.iter().find(|it| it.what == LogEntryKind::Acknowledged);
-        it.to_acknowledge.extend(acknowledged.map(|it| it.at.since(since)));
+        self.to_acknowledge.extend(acknowledged.map(|it| it.at.since(since)));
         if let Status::Resolved { at, reason } = incident.status
             && !matches!(reason, ResolveReason::Merged { .. })
         {
-            it.to_resolve.push(at.since(incident.created_at));
+            self.to_resolve.push(at.since(incident.created_at));
         }
     }
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
-use pd_base::zone::Zone;
 
 use super::{Noise, Services, interruptions, pages, percentile};
 use crate::event::ellipsis;
@@ -45,9 +44,9 @@ impl Week {
             median_to_resolve: percentile(&mut it.to_resolve, 50),
         });
         let people = self.pages.into_iter().map(|(user, pages)| {
-            let zone = state.users.get(&user).map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone));
+            let hour = |at: Timestamp| state.user_zone_at(user, at).civil(at).hour();
             let times = interruptions(pages);
-            let at_night = times.iter().filter(|at| !(6..22).contains(&zone.civil(**at).hour())).count();
+            let at_night = times.iter().filter(|at| !(6..22).contains(&hour(**at))).count();
             PersonWeek { user, interruptions: times.len(), at_night }
         });
         let repeated = self.noise.0.into_values().filter(|it| it.incidents > 1);

@@ -35,6 +35,7 @@ fn tell(world: &World, finding: &Finding) -> String {
         let one = |it: &Why| match it {
             Why::NobodyOnCall(id) => format!("nobody by {}", schedule(id)),
             Why::Unreachable(id) => format!("{} unreachable", world.name(*id)),
+            Why::EmptyTeam(_) => "empty team".to_owned(),
             Why::Removed(_) => "somebody removed".to_owned(),
         };
         why.iter().map(one).collect::<Vec<_>>().join(", ")
@@ -57,6 +58,7 @@ fn tell(world: &World, finding: &Finding) -> String {
         FindingKind::LayerAbsent { schedule: id, stands_in, .. } => {
             format!("{} instead of a layer of {}", world.name(*stands_in), schedule(id))
         }
+        FindingKind::ShiftConflict { schedule: id, .. } => format!("conflict in {}", schedule(id)),
         FindingKind::UserUnreachable { user, why, on_call } => {
             let why = match why {
                 Reachability::NoContactMethod => "no contact method".to_owned(),

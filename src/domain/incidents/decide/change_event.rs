@@ -26,7 +26,7 @@ pub(super) fn relate(draft: &mut Draft, before: &State) {
     let new = draft.state.incidents.range((Excluded(IncidentNumber::new(before.incidents_total)), Unbounded));
     let mut facts = Vec::new();
     for (number, incident) in new {
-        let changes = related(&draft.state, incident.service, incident.created_at);
+        let changes = related(&draft.state, incident.service, incident.started_at());
         facts.extend(changes.iter().map(|it| Fact::ChangeRelated {
             number: *number,
             integration: it.integration,

@@ -8,6 +8,7 @@ use pd_base::time::Timestamp;
 use super::draft::Draft;
 use super::publish;
 use crate::answer::consent::{Consent, ConsentChange};
+use crate::channel::PUSH_SUBSCRIPTION_GONE;
 use crate::id::ContactMethodId;
 use crate::incident::NotifyOutcome;
 use crate::incidents::fact::Fact;
@@ -42,7 +43,10 @@ pub(super) fn record_outcome(
         Recipient::User(user) => {
             let method = draft.state.users.get(&user).and_then(|user| user.contact_method(id));
             let Some(method) = method else { return };
-            if let Some(health) = changed(&method.health, outcome, recorded, now) {
+            if method.channel == Channel::WebPush && is_subscription_gone(outcome) {
+                draft.emit(Fact::ContactMethodRemoved { user, id });
+                super::page::notify(draft, user, Notice::PushFailed(id));
+            } else if let Some(health) = changed(&method.health, outcome, recorded, now) {
                 // Browsers end subscriptions without a word to their users.
                 let is_told =
                     method.channel == Channel::WebPush && health.has_failed() && !method.health.has_failed();
@@ -62,6 +66,10 @@ pub(super) fn record_outcome(
         }
         Recipient::Subscription(id) => publish::record_outcome(draft, id, outcome),
     }
+}
+
+fn is_subscription_gone(outcome: &NotifyOutcome) -> bool {
+    matches!(outcome, NotifyOutcome::Failed { reason } if reason.ends_with(PUSH_SUBSCRIPTION_GONE))
 }
 
 /// `None`: nothing is to be recorded.

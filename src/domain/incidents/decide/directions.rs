@@ -95,7 +95,7 @@ pub(super) fn page(draft: &mut Draft, alert: AlertPosition, by: Agent, named: Re
     }
     let request = AlertUpdate::RequestResponders(Responders { policies: Vec::new(), users });
     if let Err(rejection) = command::update_alert(draft, by, alert, &request, event.address) {
-        note(draft, number, by, &format!("Further responders were not paged: {rejection}").into());
+        note(draft, number, by, &format!("Additional responders were not paged: {rejection}").into());
     }
 }
 

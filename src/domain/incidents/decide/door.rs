@@ -8,22 +8,26 @@ use uuid::Uuid;
 
 use super::draft::Draft;
 use super::{escalation, event};
+use crate::activity::{Lapse, LapseKind};
 use crate::command::{CommandResult, Rejection};
-use crate::event::{DedupKey, ellipsis};
+use crate::event::{DedupKey, SUMMARY_CHARS_MAX, ellipsis};
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::{Agent, EscalateReason};
 use crate::incidents::fact::{Cause, Fact};
 use crate::incidents::input::Poison;
+use crate::incidents::state::State;
 use crate::purpose::Purpose;
+use crate::schedule::Span;
 use crate::service::Service;
 
-/// Incident key for quarantined inputs, so that each service has at most one open incident about them.
+/// Incident key for quarantined inputs. A service has one open incident per alert, and one for all other inputs.
 const POISON_KEY: &str = "pd/quarantine";
+const KEY_CHARS_MAX: usize = 255;
 const REASON_CHARS_MAX: usize = 1024;
 
-pub(super) fn register(draft: &mut Draft, door: Uuid, process: Uuid, at: Timestamp) {
+pub(super) fn register(draft: &mut Draft, door: Uuid, process: Uuid, at: Timestamp, is_replay: bool) {
     if !draft.state.doors.contains_key(&door) {
-        draft.emit(Fact::DoorOpened { door, process, at });
+        draft.emit(Fact::DoorOpened { door, process, at, is_replay });
     }
 }
 
@@ -48,7 +52,23 @@ pub(super) fn start_epoch(draft: &mut Draft) {
         // Links name incidents by numbers, which are given out again. Later than the last revocation, whatever the clock says.
         let at = draft.now.max(draft.state.links_revoked_at.plus(Duration::from_secs(1)));
         draft.emit(Fact::LinksRevoked { at });
+        if draft.state.has_format_7() {
+            let span = Span { start: last_known_activity(&draft.state).min(draft.now), end: draft.now };
+            draft.emit(Fact::LapseDetected(Box::new(Lapse {
+                span,
+                node: "".into(),
+                kind: LapseKind::DataLoss,
+            })));
+        }
     }
+}
+
+/// The restored data is complete at least up to this time.
+fn last_known_activity(state: &State) -> Timestamp {
+    let founded = state.account.as_ref().map(|account| account.founded_at);
+    let recorded = state.ledger.covered.map(|covered| covered.end);
+    let opened = state.incidents.get_max().map(|(_, incident)| incident.created_at);
+    founded.max(recorded).max(opened).unwrap_or_default()
 }
 
 /// Quarantines an input and opens an incident about it: on the service of its routing key, escalated by its policy;
@@ -69,14 +89,14 @@ pub(super) fn quarantine(draft: &mut Draft, poison: &Poison) {
         None => (false, oldest_service(draft)),
     };
     if let Some(service) = service {
-        let fallback = if own { None } else { fallback_user(draft) };
-        open_incident(draft, &service, &quarantine_details(poison, &reason), fallback);
+        let fallback = if own && !poison.needs_last_resort { None } else { fallback_user(draft) };
+        open_incident(draft, &service, poison, &quarantine_details(poison, &reason), fallback);
     }
 }
 
 fn quarantine_details(poison: &Poison, reason: &str) -> Arc<str> {
     let kind = if poison.command_id.is_some() { "command" } else { "event" };
-    ellipsis(&format!("the {kind} at {} was put into quarantine: {reason}", poison.address), REASON_CHARS_MAX)
+    ellipsis(&format!("the {kind} at {} was quarantined: {reason}", poison.address), REASON_CHARS_MAX)
 }
 
 fn routed_service(draft: &Draft, poison: &Poison) -> Option<Arc<Service>> {
@@ -93,15 +113,32 @@ fn fallback_user(draft: &Draft) -> Option<UserId> {
     draft.state.users.contains_key(&user).then_some(user)
 }
 
-fn open_incident(draft: &mut Draft, service: &Service, details: &Arc<str>, fallback: Option<UserId>) {
-    let key = DedupKey::new(POISON_KEY);
+/// A trigger gets its own incident, with its summary, so that the page says what is broken.
+fn title_and_key(poison: &Poison) -> (Arc<str>, DedupKey) {
+    let Some(trigger) = &poison.trigger else {
+        return ("pd quarantined an input that it could not process".into(), DedupKey::new(POISON_KEY));
+    };
+    let title = event::one_line(&ellipsis(&trigger.summary, SUMMARY_CHARS_MAX));
+    let alert = trigger.dedup_key.as_ref().map_or(&*title, DedupKey::as_str);
+    let key = DedupKey::new(format!("{POISON_KEY}/{}", ellipsis(alert, KEY_CHARS_MAX)));
+    (title, key)
+}
+
+fn open_incident(
+    draft: &mut Draft,
+    service: &Service,
+    poison: &Poison,
+    details: &Arc<str>,
+    fallback: Option<UserId>,
+) {
+    let (title, key) = title_and_key(poison);
     if draft.state.open_keys.contains_key(&(service.id, key.clone())) {
         return;
     }
     let (number, at) = (draft.next_incident_number(), draft.now);
     let cause = Cause::Request {
         by: Agent::Service(service.id),
-        title: "pd could not process an input and put it into quarantine".into(),
+        title,
         details: Some(details.clone()),
         incident_key: Some(key),
         priority: None,

@@ -11,7 +11,7 @@ use crate::format;
 use crate::forward::events::queued_by;
 use crate::id::UserId;
 use crate::id::{IncidentNumber, IntegrationId, ObjectId};
-use crate::incident::{Incident, PageId};
+use crate::incident::{AlertPosition, Incident, PageId};
 use crate::incidents::evolve::evolve;
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
@@ -41,6 +41,7 @@ struct Repeats {
 }
 
 /// The state to roll back to when a command is rejected half-way.
+#[derive(Clone)]
 pub(super) struct Savepoint {
     state: State,
     facts: usize,
@@ -155,6 +156,14 @@ impl Draft {
         }
     }
 
+    /// Where and when the alert's latest trigger was accepted, including repeats that are not yet facts.
+    pub(super) fn latest_trigger(&self, alert: AlertPosition) -> Option<(EventAddress, Timestamp)> {
+        match self.repeats.get(&(alert.number, alert.index)) {
+            Some(repeats) => Some((repeats.latest, repeats.last_at)),
+            None => self.state.alert(alert).map(|(_, alert)| (alert.latest, alert.latest_at)),
+        }
+    }
+
     /// Emits the counted repeats of an incident. Call this before any other fact about it.
     pub(super) fn flush_repeats(&mut self, number: IncidentNumber) {
         while let Some((key, _)) = self.repeats.range((number, 0)..=(number, u32::MAX)).next() {
@@ -233,6 +242,15 @@ impl Draft {
         evolve(&mut then, &fact);
         self.state.last_actions.extend(then.last_actions.remove_with_key(&user));
         self.facts.insert(checkpoint.facts, fact);
+    }
+
+    /// Inserts a fact before everything since the savepoint, and applies all of them again.
+    pub(super) fn emit_first(&mut self, checkpoint: &Savepoint, fact: Fact) {
+        self.facts.insert(checkpoint.facts, fact);
+        self.state = checkpoint.state.clone();
+        for fact in &self.facts[checkpoint.facts..] {
+            evolve(&mut self.state, fact);
+        }
     }
 
     pub(super) fn incident_changed_since(&self, checkpoint: &Savepoint, number: IncidentNumber) -> bool {

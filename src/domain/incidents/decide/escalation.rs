@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::manual_page;
 use pd_base::time::Timestamp;
 
 use super::draft::Draft;
@@ -17,7 +18,7 @@ use crate::policy::{EscalationPolicy, EscalationRule};
 use crate::purpose::Purpose;
 
 /// Minimum time per level, whatever the policy says, so that a decision cannot go through levels forever.
-const DELAY_MIN: Duration = Duration::from_secs(1);
+pub(super) const DELAY_MIN: Duration = Duration::from_secs(1);
 
 /// Enters a level. Skips levels that cannot reach anybody, up to the fallback user.
 pub(super) fn enter_level(
@@ -27,6 +28,19 @@ pub(super) fn enter_level(
     round: u8,
     reason: EscalateReason,
     by: Agent,
+) {
+    enter_level_with(draft, number, level, round, reason, by, None);
+}
+
+/// As [`enter_level`], and also pages `additional_user` at the first level that is entered.
+pub(super) fn enter_level_with(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    level: u8,
+    round: u8,
+    reason: EscalateReason,
+    by: Agent,
+    mut additional_user: Option<UserId>,
 ) {
     let (mut level, mut round, mut reason, mut by) = (level, round, reason, by);
     let mut has_gone_back = false;
@@ -52,11 +66,12 @@ pub(super) fn enter_level(
         let away = policy
             .as_ref()
             .map_or(Away::Paged, |it| away::in_escalation(&draft.state, &incident, it, draft.now));
-        let LevelUsers { users, on_call, next_target: next } =
+        let LevelUsers { mut users, on_call, next_target: next } =
             level::resolve(&draft.state, rule, away, draft.now);
         if let Some(next) = next {
             draft.emit(Fact::RoundRobinAdvanced { rule: rule.id, next });
         }
+        users.extend(additional_user.take().filter(|user| !users.contains(user)));
         let unreached = unreachable_reason(&draft.state, &users);
         draft.emit(Fact::LevelEntered {
             number,
@@ -72,16 +87,24 @@ pub(super) fn enter_level(
         let Some(unreached) = unreached else { return draft.page_later(number, purpose(reason)) };
         draft.emit(Fact::NobodyReached { number, level, reason: unreached, at: draft.now });
         (level, reason, by) =
-            (level.saturating_add(1), EscalateReason::NobodyReached, Agent::Service(incident.service));
+            (next_level(draft, number), EscalateReason::NobodyReached, Agent::Service(incident.service));
     }
 }
 
 /// Enters the next level after a timeout.
 pub(super) fn time_out(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
-    let (level, round, by) =
-        (incident.escalation.level, incident.escalation.round, Agent::Service(incident.service));
-    enter_level(draft, number, level.saturating_add(1), round, EscalateReason::Timeout, by);
+    if incident.escalation.by_hand {
+        return manual_page::time_out(draft, number);
+    }
+    let (round, by) = (incident.escalation.round, Agent::Service(incident.service));
+    enter_level(draft, number, next_level(draft, number), round, EscalateReason::Timeout, by);
+}
+
+/// The first level that has not been paged in this round, or one past the last.
+fn next_level(draft: &Draft, number: IncidentNumber) -> u8 {
+    let level = draft.open_incident(number).map_or(0, |incident| draft.state.escalation_level(incident));
+    level.saturating_add(1)
 }
 
 /// Records that the last page reached nobody, and escalates at once.
@@ -95,9 +118,9 @@ pub(super) fn escalate_unreached(draft: &mut Draft, number: IncidentNumber, reas
     draft.emit(Fact::NobodyReached { number, level: said, reason, at: now });
     if by_hand {
         // The assignees chosen by hand cannot be reached, so the policy takes over.
-        enter_level(draft, number, 1, 0, EscalateReason::NobodyReached, by);
+        manual_page::escalate(draft, number, EscalateReason::NobodyReached, by);
     } else if !exhausted {
-        enter_level(draft, number, level.saturating_add(1), round, EscalateReason::NobodyReached, by);
+        enter_level(draft, number, next_level(draft, number), round, EscalateReason::NobodyReached, by);
     }
 }
 
@@ -107,6 +130,7 @@ pub(super) fn page_again(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     let Some(incident) = draft.open_incident(number) else { return };
     let escalation = &incident.escalation;
     if escalation.by_hand {
+        manual_page::start(draft, number);
         return draft.page_later(number, Purpose::Unacknowledged);
     }
     let (level, round) = (current_level(&draft.state, incident), escalation.round);
@@ -116,7 +140,7 @@ pub(super) fn page_again(draft: &mut Draft, number: IncidentNumber, by: Agent) {
 /// The incident's level; the last one if the policy has fewer levels by now.
 pub(super) fn current_level(state: &State, incident: &Incident) -> u8 {
     let levels = state.policies.get(&incident.policy).map_or(0, |policy| policy.rules.len());
-    incident.escalation.level.min(u8::try_from(levels).unwrap_or(u8::MAX)).max(1)
+    state.escalation_level(incident).min(u8::try_from(levels).unwrap_or(u8::MAX)).max(1)
 }
 
 /// Users on call for the incident's level.
@@ -155,6 +179,7 @@ fn exhaust(draft: &mut Draft, number: IncidentNumber) {
     draft.cancel_page(number);
     page_last_resort(draft, number);
     draft.emit(Fact::EscalationExhausted { number, at: draft.now });
+    manual_page::notify_requester(draft, number);
 }
 
 /// Pages the fallback user if nobody was reached, unless that failed before.
@@ -217,7 +242,7 @@ fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> 
 }
 
 /// Users on call on the first level whose users are not all away: they are asked when a policy is asked to help.
-pub(super) fn first_level_users(state: &State, policy: &EscalationPolicy, now: Timestamp) -> Vec<UserId> {
+pub fn first_level_users(state: &State, policy: &EscalationPolicy, now: Timestamp) -> Vec<UserId> {
     let away = Away::in_levels(state, &policy.rules, &[], now);
     let mut levels = policy.rules.iter().map(|rule| level::resolve(state, rule, away, now));
     levels

@@ -4,17 +4,19 @@
 use std::sync::Arc;
 
 use super::directions::{self, Applied};
+use super::door;
 use super::draft::Draft;
 use super::rules::{self, PagingDecision, RuleStep, RulesResult};
 use super::sender_order::{self, CloseKind};
-use super::{acknowledgement, escalation, group, hold, reopen, title, urgency};
+use super::{acknowledgement, escalation, group, hold, reopen, replay, title, urgency};
 use crate::directions::Responders;
-use crate::event::{Event, EventAction, EventExcerpt, ellipsis};
+use crate::event::{DedupKey, Event, EventAction, EventExcerpt, ellipsis};
 use crate::id::{IncidentNumber, IntegrationId};
 use crate::incident::{
     Agent, Alert, AlertPosition, EscalateReason, Hold, HoldReason, Incident, ReleaseReason, ResolveReason,
 };
 use crate::incidents::fact::{self, Cause, Fact, IncidentOpened, RememberedClose};
+use crate::incidents::input::{FailedTrigger, Poison};
 use crate::sender_order::Position;
 use crate::service::Service;
 use crate::unapplied::Reason;
@@ -24,7 +26,7 @@ use crate::user::Urgency;
 pub(super) fn decide(draft: &mut Draft, event: &Event, trace: Option<&mut Vec<RuleStep>>) {
     let Some((service, integration)) = draft.state.routing_keys.get(&event.routing_key).copied() else {
         let known = &event.routing_key.as_str()[..4];
-        return quarantine(draft, event, format!("no integration has the routing key {known}…"));
+        return quarantine(draft, event, format!("integration not found for routing key {known}…"));
     };
     let Some(service) = draft.state.services.get(&service).cloned() else { return };
     if let Some(ignored) = event.directions.as_ref().and_then(|it| it.ignored.as_ref()) {
@@ -52,14 +54,17 @@ fn route(
     let update = given.and_then(|it| it.update.as_ref());
     let position = sender_order::place(draft, integration, event);
     if position == Position::Outdated {
+        if let Some(alert) = draft.state.open_alert(integration, &event.dedup_key) {
+            replay::page_if_fired_again(draft, integration, alert, event);
+        }
         draft.leave_unapplied(integration, event, Reason::Outdated);
-        return Err("Its sender has reported a later state".into());
+        return Err("The alert source has already reported a newer state".into());
     }
     let mut judged = directions::evaluate(draft, service, integration, event, trace);
     if let Some(rule) = judged.dropped_by.take().filter(|_| update.is_none()) {
         draft.leave_unapplied(integration, event, Reason::Dropped(rule.clone()));
         rules::count_dropped(draft, rule, event);
-        return Err("An event rule dropped it".into());
+        return Err("Dropped by an event rule".into());
     }
     judged.priority = judged.priority.or(given.and_then(|it| it.priority));
     let alert = match given.and_then(|it| it.alert) {
@@ -107,6 +112,7 @@ fn apply(
     let service = judged.service.clone();
     match (event.action, alert) {
         (EventAction::Trigger, Some(at @ AlertPosition { number, index })) => {
+            sender_order::record_overlap(draft, at, event);
             draft.count_repeat(number, index, event.accepted_at, event.address);
             let is_worse = apply_severity(draft, number, index, integration, judged);
             let says_state = event.directions.as_ref().is_some_and(|it| it.updates_title);
@@ -119,6 +125,9 @@ fn apply(
             // What the sender says of the order counts more than the clocks of two doors.
             let closed = sender_order::find_later_close(draft, integration, &judged.dedup_key, event)
                 .filter(|_| position == Position::Unknown);
+            if sender_order::is_replay_of_closed_alert(draft, integration, &judged.dedup_key, event, closed) {
+                return draft.leave_unapplied(integration, event, Reason::Outdated);
+            }
             trigger(draft, &service, integration, event, closed, judged);
         }
         (EventAction::Acknowledge, Some(at @ AlertPosition { number, .. })) => {
@@ -132,6 +141,7 @@ fn apply(
         (EventAction::Resolve, Some(at @ AlertPosition { number, index })) => {
             draft.flush_repeats(number);
             if position == Position::Unknown && sender_order::is_stale_resolve(draft, at, event) {
+                replay::page_if_fired_again(draft, integration, at, event);
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             note_assumptions(draft, number, integration, event);
@@ -173,9 +183,20 @@ fn is_retry(draft: &mut Draft, event: &Event) -> bool {
     taken
 }
 
+/// The event was accepted, so a trigger still pages. Those of one routing key share an incident, since its integration
+/// was probably deleted on purpose.
 fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
-    let at = draft.now;
-    draft.emit(Fact::InputQuarantined { address: event.address, command: false, reason: reason.into(), at });
+    let (address, at) = (event.address, draft.now);
+    if event.action != EventAction::Trigger {
+        return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
+    }
+    let dedup_key = Some(DedupKey::new(reason.as_str()));
+    let trigger =
+        event.digest.as_ref().map(|excerpt| FailedTrigger { summary: excerpt.summary.clone(), dedup_key });
+    door::quarantine(
+        draft,
+        &Poison { routing_key: Some(event.routing_key), trigger, ..Poison::new(address, reason) },
+    );
 }
 
 /// Raises the urgency if a repeat is more severe than the alert was, and returns whether it is.
@@ -221,7 +242,7 @@ fn trigger(
     judged: &mut RulesResult,
 ) {
     let Some(digest) = &event.digest else {
-        return quarantine(draft, event, "a trigger without a payload".to_owned());
+        return quarantine(draft, event, "the trigger event has no payload".to_owned());
     };
     let keys = match &service.grouping {
         Some(grouping) if judged.paging != PagingDecision::Suppress => {

@@ -14,9 +14,11 @@ use crate::incidents::state::{OpenCount, State};
 use crate::notice::Notice;
 use crate::policy::Target;
 
-/// Whether the next handoff has a summary, as things stand. Only then must it be watched for.
+/// Whether the next handoff has a summary or an announcement, as things stand. Only then must it be watched for.
 pub(super) fn is_expected(state: &State, schedule: ScheduleId) -> bool {
-    waiting_note(state, schedule).is_some() || has_open_incidents(state, schedule)
+    waiting_note(state, schedule).is_some()
+        || has_open_incidents(state, schedule)
+        || state.team_channels.referrers(schedule).next().is_some()
 }
 
 /// The schedules that are not watched, and have got something to hand over by the facts so far.
@@ -36,10 +38,7 @@ pub(super) fn newly_expected(draft: &Draft) -> BTreeSet<ScheduleId> {
         }
     }
     for rule in policies.iter().filter_map(|id| state.policies.get(id)).flat_map(|policy| &policy.rules) {
-        found.extend(rule.targets.iter().filter_map(|target| match target {
-            Target::Schedule(id) => Some(*id),
-            Target::User(_) => None,
-        }));
+        found.extend(rule.targets.iter().filter_map(Target::schedule));
     }
     found.retain(|id| !state.shift_watches.contains_key(id));
     found
@@ -55,6 +54,13 @@ pub(super) fn summarise(draft: &mut Draft, schedule: ScheduleId, to: UserId, at:
     }
     if note.is_some() {
         draft.emit(Fact::HandoffNoteSet { schedule, note });
+    }
+}
+
+/// Posts a handoff to the team channels that follow the schedule.
+pub(super) fn announce(draft: &mut Draft, schedule: ScheduleId, at: Timestamp) {
+    for channel in draft.state.team_channels.referrers(schedule).cloned().collect::<Vec<_>>() {
+        page::notify_team(draft, &channel, Notice::HandoffAnnouncement { schedule, at });
     }
 }
 

@@ -15,6 +15,7 @@ use crate::incidents::table::Object;
 use crate::policy::{EscalationPolicy, EscalationRule, Target};
 use crate::schedule::Schedule;
 use crate::service::Service;
+use crate::team::Team;
 
 /// Maximum number of incidents that are rechecked after one change, so that the facts fit into one journal entry. The
 /// others are checked when their shift would have ended before the change.
@@ -54,6 +55,7 @@ pub(super) fn recheck(draft: &mut Draft, before: &Savepoint) {
     let same = old.schedules.ptr_eq(&state.schedules)
         && old.absences.ptr_eq(&state.absences)
         && old.policies.ptr_eq(&state.policies)
+        && old.teams.ptr_eq(&state.teams)
         && old.services.ptr_eq(&state.services);
     if same || state.open_counts.values().all(|count| count.acknowledged == 0) {
         return;
@@ -64,8 +66,8 @@ pub(super) fn recheck(draft: &mut Draft, before: &Savepoint) {
         if incident.status != Status::Acknowledged || !is_enabled(state, incident) {
             return false;
         }
-        let Some(rule) =
-            escalation::current_rule(state, incident).filter(|rule| is_affected(old, state, incident, rule))
+        let Some(rule) = escalation::current_rule(state, incident)
+            .filter(|rule| is_affected(old, state, incident, rule, now))
         else {
             return false;
         };
@@ -87,17 +89,21 @@ pub(super) fn recheck(draft: &mut Draft, before: &Savepoint) {
 }
 
 /// Whether who is on call for this level of this incident may have changed.
-fn is_affected(old: &State, new: &State, incident: &Incident, rule: &EscalationRule) -> bool {
+fn is_affected(old: &State, new: &State, incident: &Incident, rule: &EscalationRule, now: Timestamp) -> bool {
     fn differs<T: Object>(old: &State, new: &State, id: T::Id) -> bool {
         let object = |state| T::table(state).get(&id).map(Arc::as_ptr);
         object(old) != object(new)
     }
-    let schedule = |target: &Target| match target {
-        Target::Schedule(id) => differs::<Schedule>(old, new, *id),
+    let has_changed = |target: &Target| match target {
+        Target::Schedule(id) => {
+            differs::<Schedule>(old, new, *id)
+                || new.schedules.get(id).is_some_and(|schedule| new.stand_ins_may_differ(old, schedule, now))
+        }
+        Target::Team(id) => differs::<Team>(old, new, *id),
         Target::User(_) => false,
     };
     !old.absences.ptr_eq(&new.absences)
         || differs::<EscalationPolicy>(old, new, incident.policy)
         || differs::<Service>(old, new, incident.service)
-        || rule.targets.iter().any(schedule)
+        || rule.targets.iter().any(has_changed)
 }

@@ -1,25 +1,31 @@
 //! Heartbeats: a missed or failed one opens an incident, and the next successful ping resolves it.
 //!
-//! While `pd` itself is down, pings may be lost. So after a start, and after a time in which no timers were processed,
-//! each heartbeat gets its full period and grace again.
+//! A deadline is extended only if `pd` could not have received the ping: it was rejected, or a recorded outage overlaps
+//! the time at which it was expected. The heartbeat then counts as having pinged at the end of the outage.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use super::draft::Draft;
 use super::rules::PagingDecision;
 use super::{event, hold};
+use crate::activity::{Lapse, LapseKind};
 use crate::event::{DedupKey, ellipsis};
 use crate::expression::Fields;
-use crate::heartbeat::{Health, Heartbeat, LastPing, Ping, PingKind};
+use crate::heartbeat::{CHECK_DELAY_MAX, Health, Heartbeat, LastPing, Ping, PingKind, check_time};
 use crate::id::HeartbeatId;
 use crate::incident::{Agent, EscalateReason, ResolveReason};
 use crate::incidents::fact::{Cause, Fact};
+use crate::incidents::state::State;
+use crate::schedule::Span;
 
 /// A timer that is processed this late means that `pd` was down.
 const OUTAGE_AFTER: Duration = Duration::from_secs(60);
+/// A check that is this late may follow a store outage that no server has reported yet.
+const LATE_AFTER: Duration = Duration::from_secs(5);
 const TITLE_CHARS_MAX: usize = 300;
 
 pub(super) fn ping(draft: &mut Draft, ping: &Ping) {
@@ -27,7 +33,7 @@ pub(super) fn ping(draft: &mut Draft, ping: &Ping) {
         draft.state.heartbeat_keys.get(&ping.key).and_then(|id| draft.state.heartbeats.get(id)).cloned();
     let Some(heartbeat) = known else {
         let (address, at) = (ping.address, draft.now);
-        let reason = format!("no heartbeat has the key {}…", &ping.key.as_str()[..4]);
+        let reason = format!("heartbeat not found for key {}…", &ping.key.as_str()[..4]);
         return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
     };
     // A ping that waited in a client's spool means nothing after a later one.
@@ -61,25 +67,79 @@ fn due_at(heartbeat: &Heartbeat, ping: &Ping) -> Option<Timestamp> {
     }
 }
 
+/// A ping that could not be stored still proves that the job was alive.
+pub(super) fn rejected_ping(draft: &mut Draft, id: HeartbeatId, at: Timestamp) {
+    let Some(heartbeat) = draft.state.heartbeats.get(&id) else { return };
+    let has_later_ping = heartbeat.beat.last.as_ref().is_some_and(|last| last.at >= at);
+    let due_at = heartbeat.due_after(at.min(draft.now));
+    if !has_later_ping && heartbeat.beat.due_at.is_some_and(|current| current < due_at) {
+        draft.emit(Fact::HeartbeatPostponed { id, due_at: due_at.max(draft.now) });
+    }
+}
+
 /// Processes up to `room` due heartbeats; returns their number.
 pub(super) fn process_due(draft: &mut Draft, room: usize) -> usize {
+    let now = draft.now;
+    let Some(check_at) = draft.state.next_heartbeat_check().filter(|at| *at <= now) else { return 0 };
     let timers = draft.state.heartbeat_timers.iter();
-    let due: Vec<_> = timers.take_while(|(at, _)| *at <= draft.now).take(room).copied().collect();
-    let late = due.first().is_some_and(|(at, _)| draft.now.since(*at) > OUTAGE_AFTER);
-    if late {
-        draft.emit(Fact::OutageNoticed { until: draft.now });
+    let mut due: Vec<_> = timers.take_while(|(at, _)| *at <= now).take(room).copied().collect();
+    let Some(&(oldest, _)) = due.first() else { return 0 };
+    let overdue = now.since(oldest);
+    let is_late = now.since(check_at) > LATE_AFTER;
+    // A delayed check is overdue on purpose.
+    let is_delayed = draft.state.has_format_7() && !is_late && overdue <= CHECK_DELAY_MAX + LATE_AFTER;
+    if overdue > OUTAGE_AFTER && !is_delayed {
+        record_stall(draft, Span { start: oldest, end: now });
+    } else if draft.state.has_format_7() && is_late && draft.state.up_since <= oldest {
+        // This delays the check: see `check_time`.
+        draft.emit(Fact::OutageNoticed { until: now });
+        return 0;
+    } else if draft.state.has_format_7() {
+        // The oldest can wait no longer, but those that became due after it can.
+        due.retain(|(due_at, _)| check_time(*due_at, draft.state.up_since) <= now);
     }
-    for (_, id) in &due {
-        process_missing(draft, *id);
+    for &(due_at, id) in &due {
+        process_missing(draft, id, due_at);
     }
     due.len()
 }
 
-fn process_missing(draft: &mut Draft, id: HeartbeatId) {
+/// Delays the checks, so that the servers can first report the outage and the pings that they rejected.
+pub(super) fn store_recovered(draft: &mut Draft) {
+    if !draft.state.heartbeat_timers.is_empty() {
+        draft.emit(Fact::OutageNoticed { until: draft.now });
+    }
+}
+
+fn record_stall(draft: &mut Draft, span: Span) {
+    draft.emit(Fact::OutageNoticed { until: span.end });
+    // With more due heartbeats than fit into one decision, each decision sees the same stall.
+    let is_recorded = draft.state.ledger.lapses.back().is_some_and(|latest| {
+        latest.kind == LapseKind::Stalled && span.end.since(latest.span.end) < OUTAGE_AFTER
+    });
+    if draft.state.has_format_7() && !is_recorded {
+        let lapse = Lapse { span, node: "".into(), kind: LapseKind::Stalled };
+        draft.emit(Fact::LapseDetected(Box::new(lapse)));
+    }
+}
+
+/// The fact that gives an overdue heartbeat more time, if its ping may have been lost.
+fn extension(state: &State, heartbeat: &Heartbeat, due_at: Timestamp, now: Timestamp) -> Option<Fact> {
+    let id = heartbeat.id;
+    // Servers of the previous release record no store outages, so every start has to count as one.
+    if !state.has_format_7() || mutants::is(Mutant::RestartExtendsHeartbeats) {
+        let due_at = heartbeat.due_after(state.up_since);
+        return (due_at > now).then_some(Fact::HeartbeatPostponed { id, due_at });
+    }
+    let outages = state.ledger.lapses.iter().filter(|lapse| lapse.kind.is_outage());
+    let due_at = outages.filter_map(|outage| heartbeat.deadline_after_outage(due_at, outage.span)).max()?;
+    (due_at > now).then_some(Fact::HeartbeatExtended { id, due_at })
+}
+
+fn process_missing(draft: &mut Draft, id: HeartbeatId, due_at: Timestamp) {
     let Some(heartbeat) = draft.state.heartbeats.get(&id).cloned() else { return };
-    let heard = heartbeat.due_after(draft.state.up_since);
-    if heard > draft.now {
-        return draft.emit(Fact::HeartbeatPostponed { id, due_at: heard });
+    if let Some(fact) = extension(&draft.state, &heartbeat, due_at, draft.now) {
+        return draft.emit(fact);
     }
     draft.emit(Fact::HeartbeatMissed { id, at: draft.now });
     let last = heartbeat.beat.last.as_ref().map_or(heartbeat.created_at, |last| last.at);
@@ -90,10 +150,12 @@ fn process_missing(draft: &mut Draft, id: HeartbeatId) {
     };
     let details = match heartbeat.beat.started_at {
         Some(at) if heartbeat.max_runtime.is_some() => {
-            format!("it started at {at} and has not reported its end")
+            format!("the job started at {at} and has not reported completion")
         }
         Some(_) | None => {
-            format!("the last ping was at {last}; one is expected {expected}, at most {grace} s late")
+            format!(
+                "the last ping was at {last}; expected a ping {expected}, with a grace period of {grace} s"
+            )
         }
     };
     open_incident(draft, &heartbeat, &format!("heartbeat {} is missing", heartbeat.name), details.into());

@@ -6,11 +6,15 @@ use std::collections::BTreeSet;
 use super::draft::Draft;
 use super::page;
 use crate::id::{IncidentNumber, ObjectId, UserId};
-use crate::incident::{Incident, LogEntry, LogEntryKind, Status};
+use crate::incident::ResolveReason;
+use crate::incident::{Incident, LogEntryKind, Status};
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
+use crate::notice::Notice;
 use crate::purpose::{Audience, Purpose};
 use crate::recipient::Recipient;
+use crate::responder::Reply;
+use crate::subscription::Topic;
 use crate::user::Occasion;
 
 pub(super) fn decide(draft: &mut Draft, before: &State) {
@@ -22,6 +26,9 @@ pub(super) fn decide(draft: &mut Draft, before: &State) {
         // Whoever has never heard of it needs no all-clear.
         if let Some(old) = old.filter(|old| old.status != new.status) {
             tell_users(draft, old, &new);
+            if is_over(old) && new.is_open() && draft.state.has_format_7() {
+                announce_reopening(draft, old, &new);
+            }
         }
     }
 }
@@ -47,11 +54,52 @@ fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
     }
     let told = old.map(|old| channels(&draft.state, old)).unwrap_or_default();
     let has_news = old.is_some_and(|old| old.status != new.status);
-    for id in channels(&draft.state, new).union(&told) {
-        let Some(team) = draft.state.team_channels.get(id).cloned() else { continue };
-        if !told.contains(id) || (has_news && !team.channel.spec().updates) {
+    let mut all: BTreeSet<ObjectId> = channels(&draft.state, new).union(&told).copied().collect();
+    let is_over = has_news && is_over(new);
+    if is_over {
+        all.extend(audience_channels(&draft.state, new));
+    }
+    // An edit to the first post would go unnoticed above the status updates.
+    let needs_new_post = is_over && new.latest_update().is_some();
+    for id in all {
+        let Some(team) = draft.state.team_channels.get(&id).cloned() else { continue };
+        if !told.contains(&id) || needs_new_post || (has_news && !team.channel.spec().updates) {
             page::tell_team(draft, &team, Some(new), Purpose::Post);
         }
+    }
+}
+
+/// Whether the problem has ended. After a merge, it continues in another incident.
+fn is_over(incident: &Incident) -> bool {
+    matches!(incident.status, Status::Resolved { reason, .. } if !matches!(reason, ResolveReason::Merged { .. }))
+}
+
+/// The team channels that get an incident's status updates.
+pub fn audience_channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
+    let mut found = channels(state, incident);
+    found.extend(incident.merged.iter().flat_map(|source| &source.team_channels));
+    found.retain(|id| state.team_channels.contains_key(id));
+    found
+}
+
+/// The users who get an incident's status updates: its own subscribers, then those of its services and teams.
+pub fn audience_users(state: &State, incident: &Incident) -> Vec<UserId> {
+    let own = incident.subscribers.iter().copied().filter(|user| state.users.contains_key(user));
+    let standing = state.users.values().filter(|user| {
+        !incident.subscribers.contains(&user.id) && user.subscribes_to(Topic::StatusUpdates, state, incident)
+    });
+    own.chain(standing.map(|user| user.id)).collect()
+}
+
+/// Subscribers of a service or team hear of a resolution only after a status update. Otherwise every short alert would
+/// reach them.
+fn resolution_subscribers(state: &State, incident: &Incident) -> BTreeSet<UserId> {
+    if !is_over(incident) {
+        BTreeSet::new()
+    } else if incident.latest_update().is_some() {
+        audience_users(state, incident).into_iter().collect()
+    } else {
+        incident.subscribers.iter().copied().collect()
     }
 }
 
@@ -80,14 +128,31 @@ fn tell_users(draft: &mut Draft, old: &Incident, new: &Incident) {
         Status::Acknowledged => Occasion::Acknowledged,
         Status::Resolved { .. } => Occasion::Resolved,
     };
-    let involved = old.timeline.iter().flat_map(LogEntry::users);
-    let responsible: BTreeSet<UserId> =
-        involved.filter_map(|(user, responds)| responds.then_some(user)).collect();
-    for id in responsible.into_iter().filter(|id| new.status_changed_by.user() != Some(*id)) {
-        let Some(user) = draft.state.users.get(&id).cloned() else { continue };
+    let responsible: BTreeSet<UserId> = old.participants().collect();
+    let subscribers = resolution_subscribers(&draft.state, new);
+    for id in responsible.union(&subscribers).filter(|id| new.status_changed_by.user() != Some(**id)) {
+        let Some(user) = draft.state.users.get(id).cloned() else { continue };
+        let mut methods = Vec::new();
+        if responsible.contains(id) {
+            methods.extend(user.rules_for(on, new.urgency).map(|rule| rule.contact_method));
+        }
+        if subscribers.contains(id) {
+            methods.extend(page::first_written_methods(&user, new.urgency));
+        }
         page::tell_user(draft, &user, Some(new), Purpose::StatusChange, |method| {
-            user.rules_for(on, new.urgency).any(|rule| rule.contact_method == method.id)
+            methods.contains(&method.id)
         });
+    }
+}
+
+/// Notifies the lead, the responders and everyone who got the resolution, unless they are being paged.
+fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
+    let joined = old.responders.iter().filter(|responder| responder.reply == Reply::Joined);
+    let mut users = resolution_subscribers(&draft.state, old);
+    users.extend(old.lead.into_iter().chain(joined.map(|responder| responder.user)));
+    users.retain(|user| new.assignments.iter().all(|assignment| assignment.user != *user));
+    for user in users {
+        page::notify_promptly(draft, user, Notice::Reopened(new.number));
     }
 }
 

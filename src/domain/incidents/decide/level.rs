@@ -7,7 +7,7 @@ use pd_base::time::Timestamp;
 use super::escalation::unreachable_reason;
 use crate::id::UserId;
 use crate::incidents::state::State;
-use crate::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
+use crate::policy::{DirectTarget, EscalationPolicy, EscalationRule, Strategy};
 use crate::schedule::{LevelOnCall, ScheduleOnCall};
 
 /// The users of a level at an instant.
@@ -38,8 +38,9 @@ impl Away {
         if state.absences.is_empty() {
             return Self::Paged;
         }
-        let mut present =
-            rules.iter().flat_map(|rule| resolve_targets(state, &rule.targets, Self::LeftOut, now).users);
+        let mut present = rules
+            .iter()
+            .flat_map(|rule| resolve_targets(state, state.direct_targets(rule), Self::LeftOut, now).users);
         let is_there = |user| !unreached.contains(&user) && super::page::is_reachable(state, user);
         if present.any(is_there) { Self::LeftOut } else { Self::Paged }
     }
@@ -49,18 +50,19 @@ impl Away {
 /// none can, so that the reason can be recorded.
 pub(super) fn resolve(state: &State, rule: &EscalationRule, away: Away, now: Timestamp) -> LevelUsers {
     if rule.strategy == Strategy::RoundRobin {
-        let len = rule.targets.len().max(1);
+        let targets: Vec<DirectTarget> = state.direct_targets(rule).collect();
+        let len = targets.len().max(1);
         let first = state.round_robin.get(&rule.id).map_or(0, |next| *next as usize) % len;
-        for step in 0..rule.targets.len() {
+        for step in 0..targets.len() {
             let index = (first + step) % len;
-            let level = resolve_targets(state, std::slice::from_ref(&rule.targets[index]), away, now);
+            let level = resolve_targets(state, [targets[index]], away, now);
             if unreachable_reason(state, &level.users).is_none() {
                 let next = u32::try_from((index + 1) % len).unwrap_or(0);
                 return LevelUsers { next_target: Some(next), ..level };
             }
         }
     }
-    resolve_targets(state, &rule.targets, away, now)
+    resolve_targets(state, state.direct_targets(rule), away, now)
 }
 
 /// Whether any level of the policy pages this user at `now`.
@@ -71,35 +73,43 @@ pub(super) fn pages_user(
     away: Away,
     now: Timestamp,
 ) -> bool {
-    policy.rules.iter().any(|rule| resolve_targets(state, &rule.targets, away, now).users.contains(&user))
+    policy
+        .rules
+        .iter()
+        .any(|rule| resolve_targets(state, state.direct_targets(rule), away, now).users.contains(&user))
 }
 
 /// Users on call for a level at `now`. In a round robin that is everybody, whoever is next: responders keep their
 /// incidents while they are on call.
 pub(super) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> Vec<UserId> {
     let away = Away::in_levels(state, std::slice::from_ref(rule), &[], now);
-    resolve_targets(state, &rule.targets, away, now).users
+    resolve_targets(state, state.direct_targets(rule), away, now).users
 }
 
 /// When other users may be on call for a level, after `now`; `None`: never.
 pub(super) fn next_change(state: &State, rule: &EscalationRule, now: Timestamp) -> Option<Timestamp> {
-    let change = |target: &Target| match target {
-        Target::User(user) => {
-            Some(state.absences.around(*user, now).1.end).filter(|end| *end < Timestamp::MAX)
+    let change = |target| match target {
+        DirectTarget::User(user) => {
+            Some(state.absences.around(user, now).1.end).filter(|end| *end < Timestamp::MAX)
         }
-        Target::Schedule(id) => state.resolve_schedule(state.schedules.get(id)?).next_change(now),
+        DirectTarget::Schedule(id) => state.resolve_schedule(state.schedules.get(&id)?).next_change(now),
     };
-    rule.targets.iter().filter_map(change).min()
+    state.direct_targets(rule).filter_map(change).min()
 }
 
 /// Users of the targets, without duplicates, in the order of the targets.
-fn resolve_targets(state: &State, targets: &[Target], away: Away, now: Timestamp) -> LevelUsers {
+fn resolve_targets(
+    state: &State,
+    targets: impl IntoIterator<Item = DirectTarget>,
+    away: Away,
+    now: Timestamp,
+) -> LevelUsers {
     let (mut seen, mut left_out) = (BTreeSet::new(), BTreeSet::new());
     let mut level = LevelUsers::default();
     for target in targets {
-        let user = match target {
-            Target::User(user) => Some((*user, state.absences.is_absent(*user, now))),
-            Target::Schedule(id) => {
+        let user = match &target {
+            DirectTarget::User(user) => Some((*user, state.absences.is_absent(*user, now))),
+            DirectTarget::Schedule(id) => {
                 let on_call = state
                     .schedules
                     .get(id)

@@ -15,14 +15,18 @@ mod group;
 mod handoff;
 mod handover;
 mod heartbeat;
+mod history;
 mod hold;
 mod information;
 mod level;
+mod manual_page;
 mod moved_shifts;
 mod notify;
+mod outage_pages;
 mod page;
 mod publish;
 mod reopen;
+mod replay;
 mod rules;
 mod sender_order;
 mod shifts;
@@ -43,10 +47,12 @@ use crate::schedule::Schedule;
 use crate::schedule::changes::ScheduleChange;
 use draft::Draft;
 
-pub use command::keeps_administrator;
-pub use escalation::is_left_out;
+pub use command::{AmendedIncident, amend_archived, keeps_administrator};
+pub use escalation::{first_level_users, is_left_out};
 pub use event_dry_run::{EventDryRun, dry_run_event};
+pub use information::{audience_channels, audience_users};
 pub use page::page_steps;
+pub(crate) use page::{notice_methods, page_contact, spare_contacts};
 pub use rules::{RuleResult, RuleStep, try_rule};
 pub use sender_order::CLOCK_SKEW_MAX;
 pub use timers::TIMERS_MAX;
@@ -59,7 +65,7 @@ pub struct Decision {
     pub state: State,
 }
 
-/// Previews a change of a schedule, or a new schedule.
+/// Previews a change of a schedule, or a new schedule. Returns the state after it, and the schedule.
 ///
 /// # Errors
 /// The rejection that the command would get.
@@ -68,8 +74,15 @@ pub fn preview_schedule(
     id: Option<ScheduleId>,
     change: &ScheduleChange,
     now: Timestamp,
-) -> Result<Schedule, Rejection> {
-    command::preview(&mut Draft::new(state, now), id, change)
+) -> Result<(State, Schedule), Rejection> {
+    let mut draft = Draft::new(state, now);
+    let before = draft.savepoint();
+    let schedule = command::preview(&mut draft, id, change)?;
+    // The preview hid the other schedules, which stand-ins depend on.
+    draft.roll_back(before.clone());
+    draft.emit(Fact::ScheduleUpdated(Box::new(schedule.clone())));
+    history::keep_past(&mut draft, &before);
+    Ok((draft.finish().state, schedule))
 }
 
 /// The state after a command, without the timers and pages that would follow.
@@ -102,10 +115,14 @@ pub fn dry_run_configuration(state: &State, by: Agent, wanted: &[Desired], now: 
     ConfigDryRun { state: draft.finish().state, results: verdicts }
 }
 
-/// The facts that begin an epoch, without any that a timer would add.
-pub fn start_epoch(state: &State, now: Timestamp) -> Vec<Fact> {
+/// The facts that begin an epoch and revoke the tokens with these hashes, without any that a timer would add.
+pub fn start_epoch(state: &State, revoked_tokens: &[&str], now: Timestamp) -> Vec<Fact> {
     let mut draft = Draft::new(state, now);
     door::start_epoch(&mut draft);
+    for token in revoked_tokens.iter().filter_map(|sha256| state.tokens.with_unique_key(sha256)) {
+        // It fails only for a token that is listed twice, and so already revoked.
+        drop(command::revoke_token(&mut draft, token.id));
+    }
     draft.finish().facts
 }
 
@@ -122,10 +139,13 @@ pub fn decide(state: &State, batch: &[Input], now: Timestamp) -> Decision {
             Input::Change(change) => change_event::record(&mut draft, change),
             Input::Command(command) => command::decide(&mut draft, command),
             Input::Notify(fact) => notify::decide(&mut draft, fact),
-            Input::DoorRegistered { door, process, at } => door::register(&mut draft, *door, *process, *at),
+            Input::DoorRegistered { door, process, at, is_replay } => {
+                door::register(&mut draft, *door, *process, *at, *is_replay);
+            }
             Input::DoorDrained { door } => door::close(&mut draft, *door),
             Input::Archived { number, revision } => door::remove_archived(&mut draft, *number, *revision),
             Input::Poison(poison) => door::quarantine(&mut draft, poison),
+            Input::StoreRecovered => heartbeat::store_recovered(&mut draft),
             Input::Restored => door::start_epoch(&mut draft),
         }
     }

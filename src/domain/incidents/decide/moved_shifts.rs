@@ -15,8 +15,9 @@ use crate::schedule::moves::Move;
 const SOON: Duration = Duration::from_hours(12);
 
 pub(super) fn tell(draft: &mut Draft, before: &State, by: Option<UserId>) {
-    let is_same =
-        before.schedules.ptr_eq(&draft.state.schedules) && before.absences.ptr_eq(&draft.state.absences);
+    let is_same = before.schedules.ptr_eq(&draft.state.schedules)
+        && before.absences.ptr_eq(&draft.state.absences)
+        && before.policies.ptr_eq(&draft.state.policies);
     if is_same {
         return;
     }
@@ -36,7 +37,7 @@ pub(super) fn tell(draft: &mut Draft, before: &State, by: Option<UserId>) {
         let Some(user) = user else { continue };
         let mut methods = page::notice_methods(&user);
         if matches!(notice, Notice::ShiftGained(_)) && start < draft.now.plus(SOON) {
-            methods.extend(page::telephone_methods(&user));
+            methods.extend(page::telephone_methods(&user).iter().map(|method| method.id));
         }
         page::send_notice(draft, &user, notice, &methods);
     }

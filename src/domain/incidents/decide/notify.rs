@@ -5,6 +5,7 @@ use super::draft::Draft;
 use super::{escalation, information};
 use crate::answer::conversation::MessageNote;
 use crate::id::IncidentNumber;
+use crate::incident::NotifyOutcome;
 use crate::incident::{PageId, PageState, UnreachedReason};
 use crate::incidents::fact::Fact;
 use crate::notify;
@@ -40,6 +41,13 @@ pub(super) fn decide(draft: &mut Draft, fact: &notify::Fact) {
                 }
             } else if let Recipient::User(user) = recipient {
                 draft.emit(Fact::NotificationNoted { number, user, channel, contact_method, outcome, at });
+            } else if let Some(to) = information::audience(&draft.state, recipient) {
+                // A status update in a team channel. Without its receipt, it is never edited to show a later status.
+                let outcome = match outcome {
+                    NotifyOutcome::Sent { .. } => NotifyOutcome::Sent { receipt: "".into() },
+                    failure => failure,
+                };
+                draft.emit(Fact::InformationNoted { number, to, channel, outcome, at });
             }
         }
         notify::Fact::NotificationsCancelled { ref ids, number, recipient, reason, at } => {

@@ -3,14 +3,16 @@
 use pd_base::time::Timestamp;
 
 use super::draft::Draft;
-use super::escalation;
-use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use super::{escalation, replay};
+use crate::credential::destinations::is_account_email;
+use crate::id::{ContactMethodId, IncidentNumber, ObjectId, UserId};
 use crate::incident::{Incident, LevelPage, PageState, UnreachedReason};
 use crate::incidents::fact::{Fact, PageContact, PageStep, UserPaged};
 use crate::incidents::state::State;
 use crate::notice::Notice;
 use crate::purpose::Purpose;
 use crate::recipient::Recipient;
+use crate::sealed::Sealed;
 use crate::team_channel::TeamChannel;
 use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
 
@@ -33,7 +35,11 @@ pub(super) fn decide(draft: &mut Draft) {
 
 /// Whether the user has a contact method.
 pub(super) fn is_reachable(state: &State, user: UserId) -> bool {
-    state.users.get(&user).is_some_and(|user| !user.contact_methods.is_empty())
+    state.users.get(&user).is_some_and(|user| usable_methods(user).next().is_some())
+}
+
+fn usable_methods(user: &User) -> impl Iterator<Item = &ContactMethod> {
+    user.contact_methods.iter().filter(|method| !method.is_oversized())
 }
 
 fn page_assignees(draft: &mut Draft, number: IncidentNumber, purpose: Purpose) {
@@ -89,12 +95,11 @@ pub(super) fn resume(draft: &mut Draft, number: IncidentNumber, pages: &[LevelPa
 }
 
 fn plan(draft: &Draft, incident: &Incident, user: &User, purpose: Purpose) -> Option<UserPaged> {
-    let steps = page_steps(user, incident.urgency, draft.now);
+    let steps = page_steps(user, incident.urgency, draft.now.plus(replay::page_delay(draft, incident)));
     if steps.is_empty() {
         return None;
     }
-    let used = |id: ContactMethodId| steps.iter().any(|step| step.contact.id == id);
-    let spare = user.contact_methods.iter().filter(|method| !used(method.id)).map(page_contact).collect();
+    let spare = spare_contacts(user, &steps);
     Some(UserPaged {
         page: draft.next_page_id(),
         number: Some(incident.number),
@@ -109,6 +114,12 @@ fn plan(draft: &Draft, incident: &Incident, user: &User, purpose: Purpose) -> Op
     })
 }
 
+/// The contact methods that none of the steps uses.
+pub(crate) fn spare_contacts(user: &User, steps: &[PageStep]) -> Vec<PageContact> {
+    let is_used = |id: ContactMethodId| steps.iter().any(|step| step.contact.id == id);
+    usable_methods(user).filter(|method| !is_used(method.id)).map(page_contact).collect()
+}
+
 /// Sends one message by each of these contact methods, at once. No other one is tried if they fail.
 pub(super) fn tell_user(
     draft: &mut Draft,
@@ -117,13 +128,13 @@ pub(super) fn tell_user(
     purpose: Purpose,
     by: impl Fn(&ContactMethod) -> bool,
 ) {
-    let contacts = user.contact_methods.iter().filter(|method| by(method)).map(page_contact).collect();
+    let contacts = usable_methods(user).filter(|method| by(method)).map(page_contact).collect();
     tell(draft, Recipient::User(user.id), contacts, about, purpose, urgency(about));
 }
 
 /// Sends these contact methods the codes that confirm them. Unlike a test, that need not wake anybody.
 pub(super) fn send_codes(draft: &mut Draft, user: &User, by: impl Fn(&ContactMethod) -> bool) {
-    let contacts = user.contact_methods.iter().filter(|method| by(method)).map(page_contact).collect();
+    let contacts = usable_methods(user).filter(|method| by(method)).map(page_contact).collect();
     tell(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
 }
 
@@ -134,9 +145,43 @@ pub(super) fn notify(draft: &mut Draft, user: UserId, notice: Notice) {
     }
 }
 
+/// Sends a notice that should not wait in a mailbox.
+pub(super) fn notify_promptly(draft: &mut Draft, user: UserId, notice: Notice) {
+    if let Some(user) = draft.state.users.get(&user).cloned() {
+        send_notice(draft, &user, notice, &first_written_methods(&user, Urgency::High));
+    }
+}
+
 pub(super) fn send_notice(draft: &mut Draft, user: &User, notice: Notice, by: &[ContactMethodId]) {
-    let contacts = user.contact_methods.iter().filter(|it| by.contains(&it.id)).map(page_contact).collect();
-    tell(draft, Recipient::User(user.id), contacts, None, Purpose::Notice(notice), Urgency::Low);
+    let contacts = usable_methods(user).filter(|method| by.contains(&method.id)).map(page_contact).collect();
+    send_notice_to(draft, user.id, notice, contacts);
+}
+
+pub(super) fn send_notice_to(draft: &mut Draft, user: UserId, notice: Notice, contacts: Vec<PageContact>) {
+    tell(draft, Recipient::User(user), contacts, None, Purpose::Notice(notice), Urgency::Low);
+}
+
+/// The id of an address that is not among the user's contact methods. The sender finds no newer address under it.
+fn unlisted_contact_id() -> ContactMethodId {
+    ObjectId::FIRST.into()
+}
+
+/// The account's email, whether or not it is one of the user's contact methods.
+pub(super) fn account_email(user: &User) -> PageContact {
+    match user.contact_methods.iter().find(|method| is_account_email(user, method)) {
+        Some(method) => page_contact(method),
+        None => unlisted_email(&user.email),
+    }
+}
+
+pub(super) fn unlisted_email(address: &Sealed) -> PageContact {
+    let id = unlisted_contact_id();
+    PageContact { id, channel: Channel::Email, address: address.clone(), secret: None, country_code: None }
+}
+
+/// The address that a contact method had before it was changed or removed.
+pub(super) fn former_contact(method: &ContactMethod) -> PageContact {
+    PageContact { id: unlisted_contact_id(), country_code: method.country_code, ..page_contact(method) }
 }
 
 /// The contact methods by which a page of this urgency comes first.
@@ -146,38 +191,59 @@ pub(super) fn first_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodI
 }
 
 /// Where notices go: like pages of low urgency, but never by a call.
-pub(super) fn notice_methods(user: &User) -> Vec<ContactMethodId> {
-    let (first, written) = (first_methods(user, Urgency::Low), || written_methods(user).map(|it| it.id));
+pub(crate) fn notice_methods(user: &User) -> Vec<ContactMethodId> {
+    first_written_methods(user, Urgency::Low)
+}
+
+/// The contact methods that a page of this urgency uses first, without calls. If there are none, the first that is not a call.
+pub(super) fn first_written_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodId> {
+    let first = first_methods(user, urgency);
+    let written = || written_methods(user).map(|method| method.id);
     let found: Vec<_> = written().filter(|id| first.contains(id)).collect();
     if found.is_empty() { written().take(1).collect() } else { found }
 }
 
-/// Those by which an urgent page comes in writing, and not by mail.
-pub(super) fn telephone_methods(user: &User) -> Vec<ContactMethodId> {
+/// Those by which an urgent page comes in writing, and not by email.
+pub(super) fn telephone_methods(user: &User) -> Vec<&ContactMethod> {
     let steps = page_steps(user, Urgency::High, Timestamp::EPOCH);
-    let others = written_methods(user).filter(|it| it.channel != Channel::Email).map(|it| it.id);
-    others.filter(|id| steps.iter().any(|step| step.contact.id == *id)).collect()
+    let others = written_methods(user).filter(|method| method.channel != Channel::Email);
+    others.filter(|method| steps.iter().any(|step| step.contact.id == method.id)).collect()
 }
 
-/// The user's own mail address, or else their first.
+/// The contact method for the account's email, or else the first email address.
 pub(super) fn mail_method(user: &User) -> Option<ContactMethodId> {
-    let mail = user.contact_methods.iter().filter(|it| it.channel == Channel::Email);
-    mail.min_by_key(|it| it.address.fingerprint != user.email.fingerprint).map(|it| it.id)
+    let emails = user.contact_methods.iter().filter(|method| method.channel == Channel::Email);
+    emails.min_by_key(|method| !is_account_email(user, method)).map(|method| method.id)
 }
 
 fn written_methods(user: &User) -> impl Iterator<Item = &ContactMethod> {
-    user.contact_methods.iter().filter(|it| !it.channel.spec().rings && it.health.opted_out_at().is_none())
+    usable_methods(user)
+        .filter(|method| !method.channel.spec().rings && method.health.opted_out_at().is_none())
 }
 
 pub(super) fn tell_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Incident>, purpose: Purpose) {
-    let recipient = Recipient::TeamChannel(to.id);
-    let contact = PageContact {
-        id: recipient.id().only_contact_method(),
+    tell(draft, Recipient::TeamChannel(to.id), vec![team_contact(to)], about, purpose, urgency(about));
+}
+
+pub(super) fn notify_team(draft: &mut Draft, to: &TeamChannel, notice: Notice) {
+    tell(
+        draft,
+        Recipient::TeamChannel(to.id),
+        vec![team_contact(to)],
+        None,
+        Purpose::Notice(notice),
+        Urgency::Low,
+    );
+}
+
+fn team_contact(to: &TeamChannel) -> PageContact {
+    PageContact {
+        id: Recipient::TeamChannel(to.id).id().only_contact_method(),
         channel: to.channel,
         address: to.endpoint.address.clone(),
         secret: None,
-    };
-    tell(draft, recipient, vec![contact], about, purpose, urgency(about));
+        country_code: None,
+    }
 }
 
 fn urgency(about: Option<&Incident>) -> Urgency {
@@ -213,24 +279,25 @@ fn tell(
 /// Steps of a page at `now`, by due time: the user's rules for this urgency, or else the first contact method at once.
 pub fn page_steps(user: &User, urgency: Urgency, now: Timestamp) -> Vec<PageStep> {
     let step = |rule: &NotificationRule| {
-        let contact = page_contact(user.contact_method(rule.contact_method)?);
+        let contact = page_contact(usable_methods(user).find(|method| method.id == rule.contact_method)?);
         Some(PageStep { rule: Some(rule.id), due: now.plus(rule.delay), contact })
     };
     let rules = user.rules_for(Occasion::Page, urgency);
     let mut steps: Vec<_> = rules.filter_map(step).collect();
     steps.sort_by_key(|step| step.due);
     if steps.is_empty() {
-        let first = user.contact_methods.first();
+        let first = usable_methods(user).next();
         steps.extend(first.map(|method| PageStep { rule: None, due: now, contact: page_contact(method) }));
     }
     steps
 }
 
-fn page_contact(method: &ContactMethod) -> PageContact {
+pub(crate) fn page_contact(method: &ContactMethod) -> PageContact {
     PageContact {
         id: method.id,
         channel: method.channel,
         address: method.address.clone(),
         secret: method.secret.clone(),
+        country_code: None,
     }
 }

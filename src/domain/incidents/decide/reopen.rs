@@ -5,6 +5,7 @@ use crate::event::{DedupKey, Event};
 use crate::id::{IncidentNumber, IntegrationId};
 use crate::incident::{Agent, Status};
 use crate::incidents::fact::Fact;
+use crate::responder::Reply;
 use crate::service::Service;
 
 /// Reopens the alert's latest incident, if it was resolved recently enough for the service. Returns the incident and
@@ -29,7 +30,22 @@ pub(super) fn reopen(
         auto_resolve_at: service.auto_resolve_timeout.map(|after| draft.now.plus(after)),
         urgency_change,
     });
+    cancel_responder_requests(draft, number, Agent::Integration(integration));
     Some((number, alert))
+}
+
+/// Responders left when the incident was resolved. A new request must page them, instead of finding them already there.
+fn cancel_responder_requests(draft: &mut Draft, number: IncidentNumber, by: Agent) {
+    let Some(incident) = draft.open_incident(number).cloned() else { return };
+    for responder in incident.responders.iter().filter(|responder| responder.reply.is_active()) {
+        draft.emit(Fact::ResponderReplied {
+            number,
+            user: responder.user,
+            reply: Reply::Cancelled,
+            by,
+            at: draft.now,
+        });
+    }
 }
 
 fn find_reopenable(
@@ -39,10 +55,7 @@ fn find_reopenable(
     dedup_key: &DedupKey,
 ) -> Option<(IncidentNumber, u32)> {
     let within = service.reopen_within?;
-    let key = |number| (integration, dedup_key.clone(), IncidentNumber::new(number));
-    let mut known = draft.state.closed_alerts.range(key(0)..=key(u64::MAX));
-    let number = known.next_back()?.2;
-    let incident = draft.incident(number)?;
+    let incident = draft.state.closed_incidents(integration, dedup_key).next_back()?;
     let Status::Resolved { at, .. } = incident.status else { return None };
     // A merge may have moved the alert to another service's incident, which is not reopened.
     let recent = incident.service == service.id && draft.now.since(at) <= within;
@@ -55,5 +68,5 @@ fn find_reopenable(
         .incident_key
         .as_ref()
         .is_some_and(|key| draft.state.open_keys.contains_key(&(service.id, key.clone())));
-    (recent && !taken).then_some((number, u32::try_from(alert).ok()?))
+    (recent && !taken).then_some((incident.number, u32::try_from(alert).ok()?))
 }

@@ -10,6 +10,7 @@ use crate::id::{IncidentNumber, IntegrationId, PriorityId};
 use crate::incident::{Agent, Alert};
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
+use crate::orchestration::Match;
 use crate::rule::{AmendedFields, Field, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
 use crate::service::Service;
 
@@ -113,7 +114,8 @@ fn event_fields(service: &Service, integration: IntegrationId, dedup_key: &Dedup
     fields
 }
 
-/// Applies the global rules and those of the service. Without any rules the event's body is not parsed.
+/// Applies the global rules, the service's orchestration, and the service's rules. Without any rules the event's body is
+/// not parsed.
 pub(super) fn evaluate(
     draft: &mut Draft,
     service: &Arc<Service>,
@@ -129,10 +131,10 @@ pub(super) fn evaluate(
         let fields = judged.fields.insert(event_fields(own, integration, &event.dedup_key, &event.body.0));
         fields.set("service", &service.name);
     }
-    if draft.state.rules.is_empty() {
-        return judged;
-    }
     for global in [true, false] {
+        if !global && event.action == EventAction::Trigger {
+            evaluate_orchestration(&draft.state, &mut judged, event, &mut trace);
+        }
         let scope = if global { RuleScope::Global } else { RuleScope::Service(judged.service.id) };
         let Some(rules) = draft.state.rules.get(&scope).cloned() else { continue };
         judged
@@ -144,6 +146,40 @@ pub(super) fn evaluate(
         }
     }
     judged
+}
+
+fn evaluate_orchestration(
+    state: &State,
+    judged: &mut RulesResult,
+    event: &Event,
+    trace: &mut Option<&mut Vec<RuleStep>>,
+) {
+    let service = Arc::clone(&judged.service);
+    let Some(orchestration) = service.orchestration.as_ref().filter(|_| !service.orchestration_disabled)
+    else {
+        return;
+    };
+    // Parses the body, unless a global rule already has.
+    judged.fields(event);
+    let scope = RuleScope::Service(service.id);
+    orchestration.run(|rule| {
+        let outcome = evaluate_rule(state, judged, scope, rule, event.action);
+        let name = || RuleRef { scope, name: rule.name.clone() };
+        let result = match &outcome {
+            RuleResult::Applied(effects) => {
+                if !effects.is_empty() {
+                    judged.applied.push((name(), effects.clone()));
+                }
+                Match::Yes
+            }
+            RuleResult::Failed(_) => Match::Unknown,
+            RuleResult::NotMatched | RuleResult::Disabled | RuleResult::Skipped => Match::No,
+        };
+        if let Some(trace) = trace {
+            trace.push(RuleStep { rule: name(), outcome });
+        }
+        result
+    });
 }
 
 fn evaluate_list(
@@ -287,7 +323,7 @@ fn apply(
         let text = template.render(fields).map_err(|reason| format!("{}: {reason}", field.as_str()))?;
         let text = truncated(*field, &text);
         if text.trim().is_empty() && matches!(field, Field::DedupKey | Field::Summary | Field::Source) {
-            return Err(format!("{}: the template gives an empty text", field.as_str()));
+            return Err(format!("{}: the template produced an empty string", field.as_str()));
         }
         texts.push((*field, text));
     }

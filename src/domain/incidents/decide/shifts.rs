@@ -99,18 +99,26 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
             Kind::Policy | Kind::Service | Kind::Team => {
                 found.extend(references(kind, id).flat_map(|id| references(Kind::Policy, id).chain([id])));
             }
-            Kind::TeamChannel
-            | Kind::Heartbeat
+            Kind::TeamChannel => {
+                // A channel also changes with the outcomes of messages.
+                let [before, after] = [old, new].map(|state| Some(&state.team_channels.get(&id)?.handoffs));
+                found.extend(references(kind, id).filter(|_| before != after));
+            }
+            Kind::Heartbeat
             | Kind::EventRule
             | Kind::Window
             | Kind::Webhook
             | Kind::Forward
+            | Kind::BusinessService
+            | Kind::Tag
             | Kind::Feed
             | Kind::Token
             | Kind::Priority => {}
         }
     }
-    found.into_iter().map(ScheduleId::from).collect()
+    let mut found = found.into_iter().map(ScheduleId::from).collect();
+    new.add_peers(&mut found);
+    found
 }
 
 /// The policies for whose sake users are told of a schedule's shifts.
@@ -194,11 +202,14 @@ fn check(draft: &mut Draft, id: ScheduleId) {
             watch.unanswered.push(ShiftTest { user: user.id, sent_at: now, shift });
         }
     }
-    if let Some(&Handoff { at, to: Some(user), .. }) = handoffs.iter().rfind(|it| it.at <= now)
+    if let Some(&Handoff { at, to, .. }) = handoffs.iter().rfind(|it| it.at <= now)
         && watch.handed_over_at < Some(at)
     {
         watch.handed_over_at = Some(at);
-        handoff::summarise(draft, id, user, at);
+        handoff::announce(draft, id, at);
+        if let Some(user) = to {
+            handoff::summarise(draft, id, user, at);
+        }
     }
     let next = advances.iter().filter_map(|it| Some(schedule.next_change(now.plus(*it))?.minus(*it)));
     let ends = watch.unanswered.iter().map(|test| test.shift.end).filter(|end| *end < Timestamp::MAX);

@@ -8,6 +8,9 @@ use crate::incidents::state::Timer;
 
 /// Maximum number of timers per decision, so that the resulting facts fit into one journal entry.
 pub const TIMERS_MAX: usize = 256;
+/// A decision takes no more timers once their incidents' assignees have this many contact methods. Each may become part
+/// of a page, and a level can have a whole team.
+const CONTACTS_MAX: usize = 600;
 
 pub(super) fn decide(draft: &mut Draft) {
     // A window that moves to its next occurrence may make the incidents that it held due.
@@ -16,12 +19,23 @@ pub(super) fn decide(draft: &mut Draft) {
     let room = TIMERS_MAX - windows - missed;
     let due: Vec<_> =
         draft.state.timers.iter().take_while(|(at, ..)| *at <= draft.now).take(room).copied().collect();
+    let mut contacts = 0;
     for (at, number, timer) in due {
         // An earlier timer may have removed others of the same incident.
         if draft.state.timers.contains(&(at, number, timer)) {
             fire(draft, number, timer);
+            contacts += contacts_to_page(draft, number);
+        }
+        if contacts >= CONTACTS_MAX {
+            break;
         }
     }
+}
+
+fn contacts_to_page(draft: &Draft, number: IncidentNumber) -> usize {
+    let assignments = draft.open_incident(number).into_iter().flat_map(|incident| &incident.assignments);
+    let users = assignments.filter_map(|assignment| draft.state.users.get(&assignment.user));
+    users.map(|user| user.contact_methods.len().max(user.notification_rules.len() / 2)).sum()
 }
 
 fn fire(draft: &mut Draft, number: IncidentNumber, timer: Timer) {

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pd_base::integration::IntegrationKind;
+use pd_base::kind::Kind;
 
 use super::monitoring;
 use crate::handoff::HandoffNote;
-use crate::id::{CalendarId, IntegrationId, ObjectId, PolicyId, ScheduleId, ServiceId, UserId};
+use crate::history::{HistoryRecord, NewVersions};
+use crate::id::{CalendarId, IntegrationId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId, UserId};
 use crate::incidents::state::State;
 use crate::incidents::table::Object;
 use crate::policy::EscalationPolicy;
 use crate::schedule::{Calendar, Schedule, Span};
-use crate::service::Integration;
+use crate::service::{Integration, Service};
 use crate::shift_notice::ShiftWatch;
 use crate::sign_in::SignIns;
 
@@ -43,6 +45,53 @@ pub(super) fn remove_from_teams(state: &mut State, deleted: ObjectId) {
     }
 }
 
+/// Removes a deleted user, team or policy from all tags.
+pub(super) fn remove_from_tags(state: &mut State, deleted: ObjectId) {
+    for id in state.tags.referrers(deleted).map(|tag| tag.id).collect::<Vec<_>>() {
+        state.tags.change(&id, |tag| tag.entities.retain(|entity| *entity != deleted));
+    }
+}
+
+pub(super) fn set_dependencies(state: &mut State, dependent: ObjectId, depends_on: &[ObjectId]) {
+    state.services.change(&ServiceId::from(dependent), |service| service.depends_on = depends_on.to_vec());
+    state.business_services.change(&dependent, |business| business.depends_on = depends_on.to_vec());
+}
+
+/// Removes all dependencies on a deleted service or business service.
+fn remove_from_dependents(state: &mut State, deleted: ObjectId) {
+    for dependent in state.dependent_services(deleted).collect::<Vec<_>>() {
+        let mut depends_on = state.supporting_services(dependent).to_vec();
+        depends_on.retain(|supporting| *supporting != deleted);
+        set_dependencies(state, dependent, &depends_on);
+    }
+}
+
+pub(super) fn remove_team(state: &mut State, id: TeamId) {
+    state.teams.remove(&id);
+    remove_from_tags(state, id.object_id());
+}
+
+/// Removes an object of a kind that has no facts of its own.
+pub(super) fn remove_object(state: &mut State, kind: Kind, id: ObjectId) {
+    state.forward_queues.remove(&id);
+    if let Some(remove) = state.table(kind).map(|table| table.remover()) {
+        remove(state, id);
+    }
+    remove_from_dependents(state, id);
+}
+
+/// Keeps the parts that have facts of their own.
+pub(super) fn update_service(state: &mut State, new: &Service) {
+    state.services.change(&new.id, |service| {
+        *service = Service {
+            integrations: std::mem::take(&mut service.integrations),
+            orchestration: service.orchestration.take(),
+            depends_on: std::mem::take(&mut service.depends_on),
+            ..new.clone()
+        };
+    });
+}
+
 pub(super) fn remove_service(state: &mut State, id: ServiceId) {
     let Some(service) = state.services.remove(&id) else { return };
     for integration in &service.integrations {
@@ -50,6 +99,7 @@ pub(super) fn remove_service(state: &mut State, id: ServiceId) {
         state.unapplied.remove_integration(integration.id);
     }
     state.change_events.remove(&id);
+    remove_from_dependents(state, id.object_id());
     monitoring::remove_service(state, id);
 }
 
@@ -113,6 +163,7 @@ pub(super) fn remove_policy(state: &mut State, id: PolicyId) {
         state.round_robin.remove(&rule.id);
     }
     remove_from_teams(state, id.object_id());
+    remove_from_tags(state, id.object_id());
 }
 
 /// Layers have ids, too: new ones count as created objects.
@@ -139,11 +190,26 @@ pub(super) fn remove_calendar(state: &mut State, id: CalendarId) {
     }
 }
 
-/// Rebuilds the absences of these users from all calendars.
+pub(super) fn keep_versions(state: &mut State, versions: &NewVersions) {
+    let users = state.keep_versions(versions);
+    rebuild_absences(state, &users.into_iter().collect());
+}
+
+pub(in crate::incidents) fn restore_history(state: &mut State, record: HistoryRecord) {
+    let user = if let HistoryRecord::TimeOff(user, _) = &record { Some(*user) } else { None };
+    state.history.insert(record);
+    rebuild_absences(state, &user.into_iter().collect());
+}
+
+/// Rebuilds the absences of these users from their history and all calendars.
 fn rebuild_absences(state: &mut State, users: &BTreeSet<UserId>) {
     for user in users {
         let theirs = state.calendars.referrers(*user);
-        let spans: Vec<Span> = theirs.flat_map(|calendar| calendar.absences.iter().copied()).collect();
+        let mut spans: Vec<Span> = theirs.flat_map(|calendar| calendar.absences_of(*user)).collect();
+        if let Some(past) = state.history.time_off.get(user) {
+            spans.iter_mut().for_each(|span| span.start = span.start.max(past.until));
+            spans.extend(&past.spans);
+        }
         state.absences.set(*user, spans);
     }
 }

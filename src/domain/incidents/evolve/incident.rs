@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use crate::event::EventAddress;
+use crate::paged_levels::PagedLevels;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
@@ -16,7 +18,6 @@ use crate::incident::{
 };
 use crate::incidents::fact::{Cause, Close, IncidentOpened, RememberedClose, UserPaged};
 use crate::incidents::state::State;
-use crate::responder::{Reply, Responder};
 
 pub(super) fn open(state: &mut State, opened: &IncidentOpened) {
     state.incidents_total = state.incidents_total.max(opened.number.get());
@@ -138,6 +139,34 @@ fn remove_open_keys(state: &mut State, number: IncidentNumber) {
 }
 
 /// Resets the escalation if it was started from outside the policy.
+/// The levels that have been paged once the incident enters this one.
+pub(super) fn paged_levels(
+    state: &State,
+    number: IncidentNumber,
+    level: u8,
+    round: u8,
+    reason: EscalateReason,
+) -> PagedLevels {
+    let incident = state.incidents.get(&number).filter(|_| state.has_format_7());
+    let Some((incident, policy)) =
+        incident.and_then(|incident| Some((incident, state.policies.get(&incident.policy)?)))
+    else {
+        return PagedLevels::default();
+    };
+    let escalation = &incident.escalation;
+    let continues = match reason {
+        // An earlier level is entered again when only users on time off are left.
+        EscalateReason::Timeout | EscalateReason::NobodyReached => level > state.escalation_level(incident),
+        EscalateReason::Unacknowledged | EscalateReason::ShiftEnded => true,
+        EscalateReason::Opened | EscalateReason::Requested | EscalateReason::Reopened => false,
+    };
+    if continues && round == escalation.round && !escalation.by_hand && !escalation.paged.is_empty() {
+        escalation.paged.with(&policy.rules, level)
+    } else {
+        PagedLevels::up_to(&policy.rules, level)
+    }
+}
+
 pub(super) fn enter_level(escalation: &mut Escalation, level: u8, round: u8, reason: EscalateReason) {
     let anew = escalation.by_hand
         || matches!(
@@ -152,6 +181,7 @@ pub(super) fn enter_level(escalation: &mut Escalation, level: u8, round: u8, rea
         escalation.reached = false;
         escalation.fallback = false;
         escalation.by_hand = false;
+        escalation.attempts = 0;
     }
     if anew || round != escalation.round {
         escalation.waited = false;
@@ -210,22 +240,21 @@ pub(super) fn record_outcome(incident: &mut Incident, user: UserId, outcome: &No
     }
 }
 
-pub(super) fn request_responders(
+/// The other alerts stay resolved until they trigger, too.
+pub(super) fn reopen(
     incident: &mut Incident,
+    alert: u32,
     by: Agent,
-    users: &[UserId],
-    message: &Arc<str>,
+    trigger: (EventAddress, Timestamp),
     at: Timestamp,
 ) {
-    incident.responders.retain(|known| !users.contains(&known.user));
-    incident.responders.extend(users.iter().map(|user| Responder {
-        user: *user,
-        requested_by: by,
-        requested_at: at,
-        message: message.clone(),
-        reply: Reply::Pending,
-        updated_at: at,
-    }));
-    let (users, message) = (users.to_vec(), message.clone());
-    write(incident, at, by, LogEntryKind::RespondersRequested { users, message });
+    set_status(incident, Status::Triggered, by, at);
+    record_actor(incident, by, at);
+    incident.escalation = Escalation::default();
+    if let Some(known) = incident.alerts.get_mut(alert as usize) {
+        known.resolved_at = None;
+        known.events = known.events.saturating_add(1);
+        (known.latest, known.latest_at) = trigger;
+    }
+    write(incident, at, by, LogEntryKind::Reopened { alert });
 }

@@ -18,8 +18,12 @@ use crate::incidents::state::{CommandRecord, Quarantined, State};
 pub const COMMAND_RESULTS_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum number of command results that are kept.
 pub const COMMAND_RESULTS_MAX: usize = 20_000;
-/// How long a close is kept: until another one was accepted this much later.
-pub const CLOSES_KEPT_FOR: Duration = Duration::from_secs(5 * 60);
+/// How long a close is kept: until another one was accepted this much later. A server may replay the trigger from its
+/// outage buffer hours after another server has stored the resolve.
+pub const CLOSES_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
+/// Only replayed triggers look further back than this, which limits the harm of a server whose clock is far behind. Format 6
+/// keeps no older closes.
+pub const CLOSES_RECENT_FOR: Duration = Duration::from_secs(5 * 60);
 /// Maximum number of closes that are kept.
 pub const CLOSES_MAX: usize = 10_000;
 /// Maximum number of quarantined inputs that are listed. The inputs stay in their journals.
@@ -96,8 +100,9 @@ pub(super) fn remember_close(state: &mut State, close: &RememberedClose) {
 
 fn expire_closes(state: &mut State) {
     let Some(newest) = state.recent_close_order.get_max().map(|(at, ..)| *at) else { return };
+    let kept_for = if state.has_format_7() { CLOSES_KEPT_FOR } else { CLOSES_RECENT_FOR };
     while let Some(oldest) = state.recent_close_order.get_min()
-        && (oldest.0 < newest.minus(CLOSES_KEPT_FOR) || state.recent_close_order.len() > CLOSES_MAX)
+        && (oldest.0 < newest.minus(kept_for) || state.recent_close_order.len() > CLOSES_MAX)
     {
         let oldest = oldest.clone();
         state.recent_close_order.remove(&oldest);

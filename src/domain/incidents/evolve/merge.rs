@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::merged_source::MergedSource;
 use pd_base::time::Timestamp;
 
 use super::holds::merge_groups;
@@ -69,6 +70,11 @@ pub(super) fn return_alerts(
             }
         }
         record_actor(incident, by, at);
+        if let Some(index) = incident.merged.iter().rposition(|source| source.from == to) {
+            let source = incident.merged.remove(index);
+            // Those who have replied since then chose to work on this incident.
+            incident.responders.retain(|responder| !source.responders.contains(responder));
+        }
         write(incident, at, by, LogEntryKind::MergeTakenBack { number: to });
     });
     change(state, to, at, |incident| {
@@ -77,5 +83,20 @@ pub(super) fn return_alerts(
                 *place = alert;
             }
         }
+    });
+}
+
+pub(super) fn carry_over(
+    state: &mut State,
+    number: IncidentNumber,
+    source: &Arc<MergedSource>,
+    at: Timestamp,
+) {
+    change(state, number, at, |incident| {
+        incident
+            .responders
+            .retain(|known| source.responders.iter().all(|carried| carried.user != known.user));
+        incident.responders.extend(source.responders.iter().cloned());
+        incident.merged.push(Arc::clone(source));
     });
 }

@@ -1,6 +1,7 @@
 //! Applies facts to the state. This cannot fail: a fact about a deleted object is ignored.
 
 mod action;
+mod alerts;
 mod config;
 mod forward;
 mod holds;
@@ -9,6 +10,7 @@ mod index_keys;
 mod intake;
 mod merge;
 mod monitoring;
+mod response;
 mod timeline;
 
 use std::sync::Arc;
@@ -19,7 +21,7 @@ use crate::action::LastActor;
 use crate::answer::conversation::Conversations;
 use crate::format::legacy;
 use crate::heartbeat::Health;
-use crate::incident::{Agent, Escalation, LogEntryKind, PageState, Status};
+use crate::incident::{Agent, LogEntryKind, PageState, Status};
 use crate::schedule::Schedule;
 use crate::service::Service;
 use crate::user::User;
@@ -28,12 +30,12 @@ use incident::{assign, end_acknowledgement, record_actor, set_status};
 use index_keys::change;
 use timeline::{replace, write, write_own};
 
-pub(super) use config::{index_integration, set_calendar, set_shift_watch};
+pub(super) use config::{index_integration, restore_history, set_calendar, set_shift_watch};
 pub(crate) use forward::enqueue_forward;
 pub(super) use index_keys::insert_incident;
 pub use intake::{
-    CLOSES_KEPT_FOR, CLOSES_MAX, COMMAND_RESULTS_KEPT_FOR, COMMAND_RESULTS_MAX, QUARANTINE_MAX,
-    SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX,
+    CLOSES_KEPT_FOR, CLOSES_MAX, CLOSES_RECENT_FOR, COMMAND_RESULTS_KEPT_FOR, COMMAND_RESULTS_MAX,
+    QUARANTINE_MAX, SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX,
 };
 pub(super) use intake::{record_change_event, record_request};
 pub use monitoring::PAST_WINDOWS_KEPT;
@@ -85,8 +87,8 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.links_revoked_at = at;
             config::end_codes(state);
         }
-        Fact::DoorOpened { door, process, at } => {
-            state.doors.insert(door, Door { process, opened_at: at });
+        Fact::DoorOpened { door, process, at, is_replay } => {
+            state.doors.insert(door, Door { process, opened_at: at, is_replay });
             state.up_since = state.up_since.max(at);
         }
         Fact::DoorClosed { door } => _ = state.doors.remove(&door),
@@ -125,6 +127,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.weekly_reports.remove(&id);
             state.sign_ins.remove(&id);
             config::remove_from_teams(state, id.object_id());
+            config::remove_from_tags(state, id.object_id());
         }
         Fact::ContactMethodSet { user, ref method } => {
             let set = |user: &mut User| upsert(&mut user.contact_methods, &**method, |it| it.id);
@@ -146,26 +149,22 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::TokenIssued(ref token) => insert(state, token.clone()),
         Fact::TokenRevoked { id } => _ = (state.tokens.remove(&id), state.ledger.token_uses.remove(&id)),
         Fact::TeamSet(ref team) => insert(state, (**team).clone()),
-        Fact::TeamDeleted { id } => _ = state.teams.remove(&id),
+        Fact::TeamDeleted { id } => config::remove_team(state, id),
 
         Fact::ObjectSaved(ref object) => {
             state.objects_total += u64::from(object.get().insert_into(state));
         }
-        Fact::ObjectDeleted { kind, id } => {
-            state.forward_queues.remove(&id);
-            if let Some(remove) = state.table(kind).map(|table| table.remover()) {
-                remove(state, id);
-            }
-        }
+        Fact::ObjectDeleted { kind, id } => config::remove_object(state, kind, id),
 
         Fact::ServiceCreated(ref service) => {
             insert(state, Service { integrations: Vec::new(), ..(**service).clone() });
         }
-        Fact::ServiceUpdated(ref new) => {
-            state.services.change(&new.id, |service| {
-                let integrations = std::mem::take(&mut service.integrations);
-                *service = Service { integrations, ..(**new).clone() };
-            });
+        Fact::ServiceUpdated(ref new) => config::update_service(state, new),
+        Fact::OrchestrationSet { service, ref orchestration } => {
+            state.services.change(&service, |service| service.orchestration.clone_from(orchestration));
+        }
+        Fact::DependenciesSet { dependent, ref depends_on } => {
+            config::set_dependencies(state, dependent, depends_on)
         }
         Fact::ServiceDeleted { id } => config::remove_service(state, id),
         Fact::IntegrationSet { service, ref integration } => {
@@ -178,6 +177,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::PolicyDeleted { id } => config::remove_policy(state, id),
         Fact::RoundRobinAdvanced { rule, next } => _ = state.round_robin.insert(rule, next),
 
+        Fact::VersionsKept(ref versions) => config::keep_versions(state, versions),
         Fact::ScheduleCreated(ref new) | Fact::ScheduleUpdated(ref new) => config::set_schedule(state, new),
         Fact::ScheduleDeleted { id } => {
             state.schedules.remove(&id);
@@ -227,28 +227,27 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::HeartbeatPostponed { id, due_at } => {
             monitoring::change_beat(state, id, |beat| beat.due_at = Some(due_at));
         }
+        Fact::HeartbeatExtended { id, due_at } => {
+            monitoring::change_beat(state, id, |beat| (beat.due_at, beat.is_extended) = (Some(due_at), true));
+        }
+        Fact::LapseDetected(ref lapse) => state.ledger.add_lapse(lapse),
         Fact::OutageNoticed { until } => state.up_since = state.up_since.max(until),
 
         Fact::IncidentOpened(ref opened) => incident::open(state, opened),
         Fact::IncidentArchived { number, revision } => index_keys::remove_archived(state, number, revision),
         Fact::AlertAdded { number, ref alert, at } => holds::add_alert(state, number, alert, at),
         Fact::AlertRepeated { number, alert, count, first_at, last_at, latest } => {
-            change(state, number, last_at, |incident| {
-                let Some(known) = incident.alerts.get_mut(alert as usize) else { return };
-                known.events = known.events.saturating_add(count);
-                (known.latest, known.latest_at) = (latest, last_at);
-                timeline::record_repeats(incident, alert, count, first_at, last_at);
-            });
+            alerts::repeat(state, number, alert, count, (first_at, last_at), latest);
         }
-        Fact::AlertAmended { number, alert, ref amended, at } => change(state, number, at, |incident| {
-            // The first alert gives the incident its title.
-            if let (0, Some(summary)) = (alert, &amended.summary) {
-                incident.title = summary.clone();
-            }
-            if let Some(alert) = incident.alerts.get_mut(alert as usize) {
-                alert.amended = Some(Arc::new((**amended).clone()));
-            }
+        Fact::TriggersOverlapped { number, alert, other_at, at } => {
+            alerts::record_overlap(state, number, alert, other_at, at);
+        }
+        Fact::OutagePageNoted { number, ref page, at } => change(state, number, at, |incident| {
+            write_own(incident, at, LogEntryKind::OutagePaged(Arc::clone(page)));
         }),
+        Fact::AlertAmended { number, alert, ref amended, at } => {
+            alerts::amend(state, number, alert, amended, at)
+        }
         Fact::AlertResolved { number, alert, by, at, event } => {
             incident::resolve_alert(state, number, alert, by, at, event);
         }
@@ -335,23 +334,16 @@ pub fn evolve(state: &mut State, fact: &Fact) {
                 return;
             }
             change(state, number, at, |incident| {
-                set_status(incident, Status::Triggered, by, at);
-                record_actor(incident, by, at);
-                incident.escalation = Escalation::default();
                 incident.auto_resolve_at = auto_resolve_at;
                 incident.urgency_change = urgency_change;
-                // The other alerts stay resolved until they trigger, too.
-                if let Some(known) = incident.alerts.get_mut(alert as usize) {
-                    known.resolved_at = None;
-                    known.events = known.events.saturating_add(1);
-                    (known.latest, known.latest_at) = (address, accepted_at);
-                }
-                write(incident, at, by, LogEntryKind::Reopened { alert });
+                incident::reopen(incident, alert, by, (address, accepted_at), at);
             });
         }
 
         Fact::LevelEntered { number, level, round, reason, by, ref users, ref on_call, at, next_at } => {
+            let paged = incident::paged_levels(state, number, level, round, reason);
             change(state, number, at, |incident| {
+                incident.escalation.paged = paged;
                 if round > incident.escalation.round {
                     write(incident, at, by, LogEntryKind::PathRepeated { round });
                 }
@@ -438,38 +430,45 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::LinkRemoved { number, entry, by, at } => change(state, number, at, |incident| {
             replace(incident, entry, LogEntryKind::LinkRemoved { removed: LastActor { by, at } });
         }),
-        Fact::StatusUpdated { number, by, ref subject, ref message, standing, at } => {
+        Fact::StatusUpdated { number, by, ref subject, ref message, standing, ref recipients, at } => {
             change(state, number, at, |incident| {
                 let subscribers =
                     u32::try_from(incident.subscribers.len()).unwrap_or(u32::MAX).saturating_add(standing);
-                let (subject, message) = (subject.clone(), message.clone());
-                write(incident, at, by, LogEntryKind::StatusUpdated { subject, message, subscribers });
+                let (subject, message, recipients) = (subject.clone(), message.clone(), recipients.clone());
+                write(
+                    incident,
+                    at,
+                    by,
+                    LogEntryKind::StatusUpdated { subject, message, subscribers, recipients },
+                );
             });
         }
+        Fact::LateUpdateSent { id, ref update } => response::keep_late_update(state, id, update),
         Fact::SubscribersChanged { number, by, ref added, ref removed, at } => {
             change(state, number, at, |incident| {
-                incident.subscribers.retain(|user| !removed.contains(user));
-                incident.subscribers.extend(added);
-                let (added, removed) = (added.clone(), removed.clone());
-                write(incident, at, by, LogEntryKind::SubscribersChanged { added, removed });
+                response::change_subscribers(incident, by, added, removed, at)
             });
         }
         Fact::RespondersRequested { number, by, ref users, ref message, at } => {
-            change(state, number, at, |incident| {
-                incident::request_responders(incident, by, users, message, at);
-            });
+            change(state, number, at, |incident| response::request(incident, by, users, message, at));
         }
-        Fact::ResponderReplied { number, user, reply, by, at } => change(state, number, at, |incident| {
-            if let Some(responder) = incident.responders.iter_mut().find(|known| known.user == user) {
-                (responder.reply, responder.updated_at) = (reply, at);
-            }
-            write(incident, at, by, LogEntryKind::ResponderReplied { user, reply });
-        }),
+        Fact::ResponderReplied { number, user, reply, by, at } => {
+            change(state, number, at, |incident| response::reply(incident, by, user, reply, at));
+        }
+        Fact::LeadChanged { number, by, lead, at } => response::set_lead(state, number, by, lead, at),
+        Fact::MergeCarriedOver { number, ref source, at } => merge::carry_over(state, number, source, at),
+        Fact::ManualPageOpened { number, at } => response::mark_manual_page(state, number, at),
+        Fact::ManualPageAttempted { number, attempt, at, next_at } => {
+            change(state, number, at, |incident| response::attempt_page(incident, attempt, at, next_at));
+        }
 
         Fact::TitleChanged { number, by, ref title, at } => change(state, number, at, |incident| {
             incident.title = title.clone();
             write(incident, at, by, LogEntryKind::TitleChanged { title: title.clone() });
         }),
+        Fact::ConferenceBridgeChanged { number, by, ref bridge, at } => {
+            change(state, number, at, |incident| response::set_bridge(incident, by, bridge.clone(), at));
+        }
         Fact::UrgencyChanged { number, by, urgency, at } => change(state, number, at, |incident| {
             incident.urgency = urgency;
             write(incident, at, by, LogEntryKind::UrgencyChanged { urgency });

@@ -73,6 +73,7 @@ pub(super) fn set_heartbeat(state: &mut State, new: &Heartbeat) {
     state.objects_total += u64::from(old.is_none());
     if new.paused {
         (beat.due_at, beat.started_at, beat.health) = (None, None, Health::New);
+        beat.is_extended = false;
     }
     insert_heartbeat(state, Arc::new(Heartbeat { beat, ..new.clone() }));
 }
@@ -123,6 +124,7 @@ pub(super) fn record_ping(beat: &mut HeartbeatState, ping: &LastPing, due_at: Op
         }
     }
     beat.due_at = due_at;
+    beat.is_extended = false;
     beat.last = Some(ping.clone());
 }
 

@@ -45,9 +45,9 @@ fn a_snoozed_incident_comes_back_and_pages_again() {
          1m: #1 acknowledged, #1 snoozed until 68s
          68s: #1 triggered again, #1 level 1 ann, page ann
          2m: #1 resolved (Requested)
-         3m: rejected: incident #1 is resolved already
-         4m: rejected: duration is 0 s: it must be between 1 s and 604800 s (a week)
-         5m: rejected: duration is 608400 s: it must be between 1 s and 604800 s (a week)",
+         3m: rejected: incident #1 is already resolved
+         4m: rejected: duration must be between 1 and 604800 seconds, or one week (got 0)
+         5m: rejected: duration must be between 1 and 604800 seconds, or one week (got 608400)",
     );
 }
 
@@ -57,7 +57,7 @@ fn several_are_snoozed_all_or_none() {
         "0m trigger a + trigger b; 1m resolve b; 2m ann snooze 1,2 1h; 3m ann snooze 1 1h",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
          1m: #2 alert over, #2 resolved (AlertsResolved)
-         2m: rejected: incident #2 is resolved already
+         2m: rejected: incident #2 is already resolved
          3m: #1 acknowledged, #1 snoozed until 63m",
     );
     let (mut world, _) = run("0m trigger a + trigger b; 1m resolve b");
@@ -167,13 +167,13 @@ fn merging_moves_the_alerts_and_resolves_the_others() {
         "0m trigger a + trigger b + trigger c; 1m ann merge 1 1; 2m ann merge 1 2; 3m ann merge 1 2; \
          4m ann merge 3 2; 5m ann merge 2 3; 6m ann merge 1 9; 7m resolve c; 8m ann merge 1 3",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, #3 opened, #3 level 1 ann, page ann, page ann, page ann
-         1m: rejected: source_incidents names incident #1 itself: name other ones
+         1m: rejected: cannot merge incident #1 into itself
          2m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 })
-         4m: rejected: incident #2 is merged into incident #1 already
-         5m: rejected: incident #2 is resolved already
-         6m: rejected: no incident with the id 9
+         4m: rejected: incident #2 has already been merged into incident #1
+         5m: rejected: incident #2 is already resolved
+         6m: rejected: incident 9 not found
          7m: #3 alert over, #3 resolved (AlertsResolved)
-         8m: rejected: incident #3 is resolved already",
+         8m: rejected: incident #3 is already resolved",
     );
 }
 

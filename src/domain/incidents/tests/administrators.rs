@@ -68,7 +68,7 @@ fn the_last_administrator_stays_whatever_is_asked() {
         Operation::RevokeToken { id: first },
         Operation::Configure(vec![desired_manager(&world, eve)]),
     ];
-    for (says, soon) in [("`eve` is the last owner or admin", false), ("would end at 2", true)] {
+    for (says, soon) in [("`eve` is the last owner or admin", false), ("would expire at 2", true)] {
         if soon {
             token(&mut world, Some(cid), Some(20), None);
         }

@@ -70,7 +70,7 @@ fn an_answer_proves_only_its_own_contact_method_and_incidents() {
         answer(&world, "ann", &[1], acknowledge(&[1])),
     ] {
         let ask = answer(&world, "ann", &[1], operation);
-        assert_rejected(&mut world, ask, "cannot be answered so");
+        assert_rejected(&mut world, ask, "this reply does not apply");
     }
 }
 

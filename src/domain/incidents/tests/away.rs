@@ -65,7 +65,7 @@ fn going_away_ends_ones_overrides_and_tells_the_stand_ins_but_not_oneself() {
     world.rejects(
         Some("ann"),
         Operation::GoAway { user, span: hours(2, 2) },
-        "the end is not after the start",
+        "the end time must be after the start time",
     );
 }
 

@@ -184,7 +184,7 @@ fn an_undone_merge_does_not_take_a_key_from_another() {
          2m: #2 opened, #2 level 1 ann, page ann
          3m: alerts of #1 go to #2, #1 resolved (Merged { into: #2 })
          4m: #3 opened, #3 level 1 ann, page ann
-         5m: rejected: nothing was undone: incident #3 has the key of incident #1 by now",
+         5m: rejected: nothing was undone: incident #3 now has the same dedup key as incident #1",
     );
 }
 
@@ -307,7 +307,7 @@ fn a_schedule_that_changes_while_a_level_is_asked() {
     check(
         "schedule ops ann,bob 1h; policy @ops 10m / @ops 10m x1; 0m trigger a; 5m set turns ops cid 1h; 25m",
         "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
-         5m: shift from ann, shift to cid, shift from bob
+         5m: shift from ann, shift to cid, shift from bob, handoff to cid
          10m: #1 level 2 cid (cid by ops), page cid
          20m: #1 level 1 round 1 cid (cid by ops), page cid",
     );
@@ -348,7 +348,7 @@ fn acknowledged_work_follows_a_change_of_who_is_on_call() {
         ),
         (
             "turns ops bob,ann 2h; 6m",
-            format!("shift to bob, shift from ann, shift from bob, shift to ann, {to_bob}"),
+            format!("shift to bob, shift from ann, shift from bob, shift to ann, {to_bob}, handoff to bob"),
         ),
         (
             "turns ops ann,bob 2h; 90m; 121m",

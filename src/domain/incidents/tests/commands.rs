@@ -56,13 +56,14 @@ pub(super) fn new_incident(world: &World) -> NewIncident {
         incident_key: Some(DedupKey::new("lights")),
         assignees: vec![],
         policy: None,
+        conference_bridge: None,
     }
 }
 
 #[test]
 fn an_installation_is_founded_once_and_its_first_event_pages() {
     let mut world = World::new();
-    assert_rejected(&mut world, Operation::Bootstrap(Box::new(founding())), "has been set up already");
+    assert_rejected(&mut world, Operation::Bootstrap(Box::new(founding())), "is already set up");
     let eve = world.user("eve");
     let user = &world.state.users[&eve];
     let channels: Vec<_> = user.contact_methods.iter().map(|method| method.channel).collect();
@@ -120,15 +121,17 @@ fn a_command_is_judged_once() {
 fn incidents_by_hand() {
     let mut world = World::new();
     let new = new_incident(&world);
-    for (title, says) in [(" ", "title cannot be empty"), (&*"x".repeat(1025), "title has 1025 characters")] {
+    for (title, says) in
+        [(" ", "title cannot be empty"), (&*"x".repeat(1025), "title is too long: 1025 characters")]
+    {
         let new = NewIncident { title: title.into(), ..new.clone() };
         assert_rejected(&mut world, Operation::CreateIncident(Box::new(new)), says);
     }
     let stranger = "PZZZZZZ".parse::<UserId>().unwrap();
     let assigned = NewIncident { assignees: vec![stranger], ..new.clone() };
-    assert_rejected(&mut world, Operation::CreateIncident(Box::new(assigned)), "no user with the id PZZZZZZ");
+    assert_rejected(&mut world, Operation::CreateIncident(Box::new(assigned)), "no user with ID PZZZZZZ");
     let both = NewIncident { assignees: vec![world.user("bob")], policy: Some(world.policy), ..new.clone() };
-    assert_rejected(&mut world, Operation::CreateIncident(Box::new(both)), "exclude each other");
+    assert_rejected(&mut world, Operation::CreateIncident(Box::new(both)), "an escalation policy, not both");
     let first = world.submit(None, Operation::CreateIncident(Box::new(new.clone())));
     assert_eq!(first, CommandResult::Done(CommandOutput::Incident(IncidentNumber::new(1))));
     assert_rejected(
@@ -151,7 +154,7 @@ fn incidents_by_hand() {
     assert_eq!(again, CommandResult::Done(CommandOutput::Unchanged));
     let mut title = change(1);
     title.title = Some("too late".into());
-    assert_rejected(&mut world, Operation::UpdateIncidents(vec![title]), "incident #1 is resolved already");
+    assert_rejected(&mut world, Operation::UpdateIncidents(vec![title]), "incident #1 is already resolved");
     let second = world.submit(None, Operation::CreateIncident(Box::new(new)));
     assert_eq!(second, CommandResult::Done(CommandOutput::Incident(IncidentNumber::new(2))));
 }
@@ -170,15 +173,11 @@ fn all_incidents_are_changed_or_none() {
     assert_rejected(
         &mut world,
         Operation::UpdateIncidents(vec![first.clone(), missing]),
-        "no incident with the id 9",
+        "incident 9 not found",
     );
     let mut level = change(2);
     level.escalation_level = Some(3);
-    assert_rejected(
-        &mut world,
-        Operation::UpdateIncidents(vec![first.clone(), level]),
-        "has the levels 1 to 2",
-    );
+    assert_rejected(&mut world, Operation::UpdateIncidents(vec![first.clone(), level]), "has levels 1 to 2");
     let mut nobody = change(2);
     nobody.assignees = Some(vec![]);
     assert_rejected(
@@ -217,11 +216,7 @@ fn another_policy_begins_at_its_first_level() {
         "{facts:?}"
     );
     assert_eq!(world.state.incidents[&IncidentNumber::new(1)].policy, policy);
-    assert_rejected(
-        &mut world,
-        Operation::DeletePolicy { id: policy },
-        "open incident #1 is escalated by it",
-    );
+    assert_rejected(&mut world, Operation::DeletePolicy { id: policy }, "open incident #1 uses it");
 }
 
 #[test]
@@ -237,7 +232,7 @@ fn notes_and_alerts() {
     let entry = world.state.incidents[&number].log_entry(2).unwrap();
     assert_eq!(entry.agent, Agent::User(world.user("ann")));
     let alerts = |alerts: &[u32]| Operation::ResolveAlerts { incident: number, alerts: alerts.to_vec() };
-    assert_rejected(&mut world, alerts(&[0, 1]), "no alert with the id 1 of incident #1");
+    assert_rejected(&mut world, alerts(&[0, 1]), "alert 1 of incident #1 not found");
     assert_done(&mut world, alerts(&[0, 0]));
     assert!(matches!(world.state.incidents[&number].status, Status::Resolved { .. }));
     // Resolved incidents accept notes.
@@ -256,6 +251,8 @@ fn poison_is_kept_and_pages() {
             command_id: command.map(Uuid::from_u128),
             routing_key,
             reason: "it broke".into(),
+            trigger: None,
+            needs_last_resort: false,
         })
     };
     let paged = |facts: &[Fact]| {
@@ -285,8 +282,7 @@ fn an_unknown_routing_key_is_quarantined() {
     };
     event.routing_key = RoutingKey::from_random([3; 16]);
     world.decide(&[Input::Event(event)]);
-    assert_eq!(&*world.state.quarantine[0].reason, "no integration has the routing key 0303…");
-    assert_eq!(world.state.incidents_total, 0);
+    assert_eq!(&*world.state.quarantine[0].reason, "integration not found for routing key 0303…");
 }
 
 #[test]

@@ -42,11 +42,7 @@ fn users_and_contact_methods() {
     assert_rejected(&mut world, Operation::CreateUser(Box::new(twin)), "Email has already been taken");
     let mut lost = new_user("lost");
     lost.time_zone = "Mars/Olympus".into();
-    assert_rejected(
-        &mut world,
-        Operation::CreateUser(Box::new(lost)),
-        "time_zone `Mars/Olympus` does not exist",
-    );
+    assert_rejected(&mut world, Operation::CreateUser(Box::new(lost)), "unknown time_zone `Mars/Olympus`");
     let name = UserChange { name: Some("".into()), ..UserChange::default() };
     assert_rejected(
         &mut world,
@@ -80,14 +76,14 @@ fn users_and_contact_methods() {
     assert_rejected(
         &mut world,
         Operation::UpdateNotificationRule { user: ann, id: rule, rule: late },
-        "start_delay is 90000 s: it must be between 0 s and 86400 s",
+        "start_delay must be between 0 and 86400 seconds (got 90000)",
     );
     assert_done(&mut world, Operation::DeleteContactMethod { user: ann, id });
     assert_eq!(world.state.users[&ann].notification_rules.len(), 2, "its rules go with it");
     assert_rejected(
         &mut world,
         Operation::DeleteNotificationRule { user: ann, id: rule },
-        "no notification rule",
+        &format!("notification rule {rule} not found"),
     );
 }
 
@@ -95,11 +91,11 @@ fn users_and_contact_methods() {
 fn what_is_in_use_is_not_removed() {
     let mut world = World::new();
     let (ann, cid, eve) = (world.user("ann"), world.user("cid"), world.user("eve"));
-    assert_rejected(&mut world, Operation::DeleteUser { id: ann }, "escalation policy `two` pages it");
-    assert_rejected(&mut world, Operation::DeleteUser { id: eve }, "fallback user");
+    assert_rejected(&mut world, Operation::DeleteUser { id: ann }, "escalation policy `two` pages them");
+    assert_rejected(&mut world, Operation::DeleteUser { id: eve }, "they are the last resort");
     let new = NewIncident { assignees: vec![cid], ..new_incident(&world) };
     world.submit(None, Operation::CreateIncident(Box::new(new)));
-    assert_rejected(&mut world, Operation::DeleteUser { id: cid }, "incident #1 is assigned to it");
+    assert_rejected(&mut world, Operation::DeleteUser { id: cid }, "incident #1 is assigned to them");
     let policy = world.policy;
     assert_rejected(&mut world, Operation::DeletePolicy { id: policy }, "service `web` uses it");
     let token = NewToken {
@@ -111,7 +107,7 @@ fn what_is_in_use_is_not_removed() {
         expires_at: None,
     };
     world.create(Operation::IssueToken(Box::new(token.clone())));
-    assert_rejected(&mut world, Operation::IssueToken(Box::new(token)), "this token exists already");
+    assert_rejected(&mut world, Operation::IssueToken(Box::new(token)), "this token already exists");
     let service = world.service;
     assert_done(&mut world, Operation::DeleteService { id: service });
     assert!(matches!(world.state.incidents[&IncidentNumber::new(1)].status, Status::Resolved { .. }));
@@ -149,13 +145,13 @@ fn services_and_integrations() {
         "Name has already been taken",
     );
     let bare = ServiceChange::default();
+    assert_rejected(&mut world, Operation::CreateService(Box::new(bare)), "name cannot be empty; esc");
+    let never = ServiceChange { auto_resolve_timeout: Some(Some(Duration::ZERO)), ..named("new") };
     assert_rejected(
         &mut world,
-        Operation::CreateService(Box::new(bare)),
-        "name cannot be empty: give the service a name; esc",
+        Operation::CreateService(Box::new(never)),
+        "auto_resolve_timeout must be between 1 and 31536000 seconds (got 0)",
     );
-    let never = ServiceChange { auto_resolve_timeout: Some(Some(Duration::ZERO)), ..named("new") };
-    assert_rejected(&mut world, Operation::CreateService(Box::new(never)), "auto_resolve_timeout is 0 s");
     assert_done(&mut world, Operation::UpdateService { id: service, change: Box::new(named("Web")) });
     assert_eq!(world.state.services[&service].integrations.len(), 1, "an update keeps the integrations");
     let new = |key| NewIntegration {
@@ -166,7 +162,7 @@ fn services_and_integrations() {
         vendor: None,
     };
     let twin = Operation::CreateIntegration { service, integration: Box::new(new(key())) };
-    assert_rejected(&mut world, twin, "integration_key is in use already");
+    assert_rejected(&mut world, twin, "integration_key is already in use");
     let other = RoutingKey::from_random([9; 16]);
     let id = IntegrationId::from(
         world.create(Operation::CreateIntegration { service, integration: Box::new(new(other)) }),
@@ -178,7 +174,11 @@ fn services_and_integrations() {
     assert_eq!(world.state.routing_keys[&other], (service, id));
     assert_done(&mut world, Operation::DeleteIntegration { service, id });
     assert!(!world.state.routing_keys.contains_key(&other));
-    assert_rejected(&mut world, Operation::DeleteIntegration { service, id }, "no integration with the id");
+    assert_rejected(
+        &mut world,
+        Operation::DeleteIntegration { service, id },
+        &format!("integration {id} not found"),
+    );
 }
 
 #[test]
@@ -189,14 +189,18 @@ fn policies_keep_the_ids_of_their_levels() {
         let change = PolicyChange { rules: Some(rules), ..PolicyChange::default() };
         Operation::UpdatePolicy { id: policy, change: Box::new(change) }
     };
-    assert_rejected(&mut world, rules(vec![]), "0 escalation rules: give 1 to 20");
-    assert_rejected(&mut world, rules(vec![level(0, &[ann])]), "the delay of level 1 is 0 s");
-    assert_rejected(&mut world, rules(vec![level(5, &[])]), "level 1 has 0 targets: give 1 to 10");
+    assert_rejected(&mut world, rules(vec![]), "1 to 20 escalation rules (got 0)");
+    assert_rejected(
+        &mut world,
+        rules(vec![level(0, &[ann])]),
+        "the delay for level 1 must be between 1 and 604800 seconds (got 0)",
+    );
+    assert_rejected(&mut world, rules(vec![level(5, &[])]), "level 1 must have 1 to 10 targets (got 0)");
     let twin = PolicyChange { name: Some("TWO".into()), rules: Some(vec![]), ..PolicyChange::default() };
     assert_rejected(
         &mut world,
         Operation::CreatePolicy(Box::new(twin)),
-        "there is an escalation policy `TWO` already",
+        "an escalation policy named `TWO` already exists",
     );
     let second = world.state.policies[&policy].rules[1].id;
     let kept = EscalationRuleFields { id: Some(second), ..level(5, &[ann]) };

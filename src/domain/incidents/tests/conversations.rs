@@ -164,6 +164,7 @@ impl Story {
                 let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
                 self.world.submit(None, Operation::UpdateUser { id: self.world.user(rest), change });
             }
+            "calls" => add_phone_call(&mut self.world, rest),
             "shared" => add_telephone(&mut self.world, "bob", "ann"),
             "inform" => {
                 let (incident, add) = (IncidentNumber::new(1), vec![self.world.user(rest)]);
@@ -232,8 +233,16 @@ impl Story {
 }
 
 fn add_telephone(world: &mut World, name: &str, number: &str) {
+    add_method(world, name, number, Channel::Sms);
+}
+
+fn add_phone_call(world: &mut World, name: &str) {
+    add_method(world, name, name, Channel::Phone);
+}
+
+fn add_method(world: &mut World, name: &str, number: &str, channel: Channel) {
     let (user, address) = (world.user(name), sealed(number));
-    let (channel, label, country_code) = (Channel::Sms, "telephone".into(), Some(1));
+    let (label, country_code) = ("telephone".into(), Some(1));
     let method =
         NewContactMethod { channel, label, address, country_code, send_short_email: false, secret: None };
     let contact_method = ContactMethodId::from(
@@ -403,4 +412,12 @@ fn a_telephone_that_answers_each_text_gets_a_few_replies() {
     assert_eq!(replies("page a", "eve: 4"), FRUITLESS_MAX);
     let story = Story::run(&format!("page a; {}; ann: 4", ["ann: what?"; 9].join("; ")));
     assert_eq!(story.told.last().unwrap(), "[Acknowledged] [#1]");
+}
+
+#[test]
+fn a_note_by_sms_applies_to_a_call_after_the_sms_was_undelivered() {
+    check(&[
+        ("calls ann; page a; undelivered 1; ann: note rebooting", "[Noted] [#1] = t"),
+        ("page a; undelivered 1; ann: note rebooting", "NothingSent = t"),
+    ]);
 }

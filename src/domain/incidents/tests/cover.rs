@@ -34,12 +34,12 @@ fn the_first_who_accepts_has_only_the_shifts_of_who_has_asked() {
     world.accepts(Some("ann"), offer(&world, hours(5, 35)));
     assert_eq!(world.take_notices().len(), 2);
     assert_eq!(world.on_call("ops", &[6]), "ann");
-    world.rejects(Some("ann"), offer(&world, hours(6, 7)), "request 1 offers that time already");
+    world.rejects(Some("ann"), offer(&world, hours(6, 7)), "request 1 already includes that time");
     world.rejects(Some("ann"), ACCEPT, "your own shifts");
     world.accepts(Some("cid"), ACCEPT);
     assert!(matches!(&world.take_notices()[..], [(name, Notice::ShiftLost(_))] if name == "ann"));
-    world.rejects(Some("bob"), ACCEPT, "cid has taken these shifts already");
-    world.rejects(Some("ann"), Operation::WithdrawCover { number: 1 }, "cid has taken");
+    world.rejects(Some("bob"), ACCEPT, "cid has already taken these shifts");
+    world.rejects(Some("ann"), Operation::WithdrawCover { number: 1 }, "cid has already taken");
     world.accepts(Some("cid"), ACCEPT);
     assert_eq!(world.on_call("ops", &[4, 5, 10, 30, 35]), "ann cid bob cid ann");
     assert_eq!(restore(records(&world.state)), world.state);
@@ -63,7 +63,7 @@ fn a_request_that_is_withdrawn_or_over_gives_nothing() {
     let mut world = team("");
     world.accepts(Some("ann"), offer(&world, hours(1, 2)));
     world.wait_until(hours(1, 2).end);
-    world.rejects(Some("bob"), ACCEPT, "none of these shifts any more");
+    world.rejects(Some("bob"), ACCEPT, "no longer has any of these shifts");
     world.accepts(Some("ann"), Operation::WithdrawCover { number: 1 });
     world.rejects(Some("bob"), ACCEPT, "was withdrawn");
 }

@@ -175,10 +175,10 @@ fn invalid_subscriptions_are_refused() {
         (account(&["exploded"]), "`incident.exploded` is not one of incident.triggered"),
         (
             subscription(Scope::Service(ServiceId::from(ObjectId::FIRST)), &["triggered"]),
-            "no service with the id P000000",
+            "no service with ID P000000",
         ),
-        (with_header("X-Webhook-Id"), "pd sets `X-Webhook-Id` itself"),
-        (with_header("a b"), "`a b` is no name of a header"),
+        (with_header("X-Webhook-Id"), "`X-Webhook-Id` is set by pd"),
+        (with_header("a b"), "`a b` is not a valid header name"),
     ] {
         assert_rejected(&mut world, save(None, it), says);
     }
@@ -188,7 +188,7 @@ fn invalid_subscriptions_are_refused() {
     assert_rejected(
         &mut world,
         save(None, account(&["triggered"])),
-        "10 webhook subscriptions have the same one",
+        "10 webhook subscriptions already use this filter",
     );
 }
 

@@ -41,7 +41,7 @@ fn a_missed_heartbeat_opens_an_incident_until_it_is_back() {
 }
 
 #[test]
-fn when_pd_was_away_every_heartbeat_has_its_time_once_more() {
+fn a_stall_extends_the_deadlines_that_it_overlaps() {
     // `pd` was asleep from minute 1 to minute 60, so missing pings mean nothing.
     check(
         "heartbeat job 10m 5m; heartbeat other 20m 5m; 0m ping job + ping other; 60m asleep; 61m ping job; 80m; 90m",
@@ -49,12 +49,50 @@ fn when_pd_was_away_every_heartbeat_has_its_time_once_more() {
          4585s: heartbeat missed, #1 opened, #1 level 1 ann, page ann
          5127s: heartbeat missed, #2 opened, #2 level 1 ann, page ann",
     );
-    // `pd` was restarted shortly before the ping was due.
-    check(
-        "heartbeat job 10m 5m; 0m ping job; 14m restart; 20m; 40m",
-        "925s: heartbeat waited for until 1765s
-         1765s: heartbeat missed, #1 opened, #1 level 1 ann, page ann",
-    );
+}
+
+#[test]
+fn a_deadline_is_extended_only_if_the_ping_may_have_been_lost() {
+    let missed_at = |time: &str| format!("{time}: heartbeat missed, #1 opened, #1 level 1 ann, page ann");
+    // The ping is expected at 60m, and the deadline is at 3925s.
+    for (steps, expected) in [
+        // Another server starts while the first keeps running.
+        ("60m restart; 70m", missed_at("3925s")),
+        ("3920s restart; 70m", missed_at("3935s")),
+        // A server in a crash loop delays the check by 45 seconds at most.
+        (
+            "3920s restart; 3934s restart; 3948s restart; 3962s restart; 3976s restart; 3990s restart; 70m",
+            missed_at("4000s"),
+        ),
+        // The outage is long before the ping.
+        ("30m restart + outage 10m; 70m", missed_at("3925s")),
+        (
+            "61m restart + outage 2m; 130m",
+            format!("3925s: heartbeat waited for until 7585s\n{}", missed_at("7585s")),
+        ),
+        // The server reports the outage only after the deadline.
+        ("3920s restart; 3930s outage 10m; 70m", "3935s: heartbeat waited for until 7855s".to_owned()),
+        (
+            "3950s asleep; 3955s outage 10m; 70m",
+            "3950s: outage noticed\n3965s: heartbeat waited for until 7880s".to_owned(),
+        ),
+        // A brief restart at every run counts once, and a long outage every time.
+        (
+            "61m outage 5s; 121m outage 5s; 130m",
+            format!("3925s: heartbeat waited for until 7585s\n{}", missed_at("7585s")),
+        ),
+        (
+            "61m outage 5s; 123m outage 6m; 130m",
+            "3925s: heartbeat waited for until 7585s\n7585s: heartbeat waited for until 11305s".to_owned(),
+        ),
+        ("60m rejected job; 130m", format!("60m: heartbeat waited for until 7525s\n{}", missed_at("7525s"))),
+    ] {
+        check(&format!("heartbeat job 1h 5m; 0m ping job; {steps}"), &expected);
+    }
+}
+
+#[test]
+fn a_delayed_ping_counts_from_its_own_time() {
     // A ping from a spool counts from when it was created, and is ignored after a later one.
     check(
         "heartbeat job 10m 5m; 0m ping job; 10m ping job; 20m ping job late=15m; 26m",
@@ -92,7 +130,7 @@ fn heartbeats_are_changed_and_removed() {
                 period: Some(Duration::from_secs(1)),
                 ..HeartbeatChange::default()
             },
-            "period is 1 s",
+            "period must be between 10 and 31622400 seconds (got 1)",
         ),
     ] {
         let new = NewHeartbeat { key: key_of("x"), service: world.service, fields: change };

@@ -52,6 +52,7 @@ fn team(id: u64, name: usize, members: &[u64]) -> Team {
         id: TeamId::from(object(id)),
         name: NAMES[name].into(),
         description: None,
+        parent: None,
         members: members.iter().map(member).collect(),
         policies: Vec::new(),
         schedules: Vec::new(),
@@ -160,6 +161,7 @@ fn all_pages_together_render_every_schedule_once() {
         time_zone: "Europe/Berlin".into(),
         layers: Vec::new(),
         overrides: Vec::new(),
+        team_order: Vec::new(),
         created_at: Timestamp::EPOCH,
     };
     for count in [10, 100] {

@@ -14,6 +14,7 @@ use crate::event::EventAction;
 use crate::id::{IncidentNumber, ObjectId, ScheduleId};
 use crate::incidents::fact::Fact;
 use crate::incidents::snapshot;
+use crate::notice::Notice;
 use crate::policy::Target;
 use crate::purpose::Purpose;
 use crate::schedule::changes::NewOverride;
@@ -64,7 +65,10 @@ fn team_channel(world: &mut World, name: &str, channel: Channel) -> ObjectId {
         disabled_until: None,
         pings: 0,
     };
-    world.create(Operation::Save { id: None, object: TeamChannel::requested(name, channel, endpoint) })
+    world.create(Operation::Save {
+        id: None,
+        object: TeamChannel::requested(name, channel, endpoint, Vec::new()),
+    })
 }
 
 fn send(world: &mut World, action: EventAction) {
@@ -97,6 +101,9 @@ fn told(world: &mut World) -> String {
                 )
             }
             Purpose::Post => format!("post {}", world.state.team_channels[&page.recipient.object_id()].name),
+            Purpose::Notice(Notice::HandoffAnnouncement { at: handoff, .. }) => {
+                format!("{}h announce {}h", hours(at), hours(handoff))
+            }
             Purpose::Notice(_) => format!("notice {}", world.name(page.recipient.assume_user())),
             Purpose::StatusChange => format!("tell {}", world.name(page.recipient.assume_user())),
             _ => format!("page {}", world.name(page.recipient.assume_user())),
@@ -222,10 +229,32 @@ fn a_post_reaches_nobody_and_is_followed_up() {
 #[test]
 fn rules_that_cannot_work_are_rejected() {
     for (on, hours, expected) in
-        [(Occasion::Resolved, 1, "leave the delay out"), (Occasion::ShiftStart, 49, "before the handoff")]
+        [(Occasion::Resolved, 1, "omit the delay"), (Occasion::ShiftStart, 49, "before the handoff")]
     {
         let mut world = World::new();
         let rule = rule(&world, "ann", on, hours);
         assert_rejected(&mut world, rule, expected);
     }
+}
+
+#[test]
+fn a_team_channel_announces_each_handoff_once() {
+    let (mut world, schedule) = with_schedule();
+    let id = team_channel(&mut world, "room", Channel::Slack);
+    let follow = |world: &mut World, handoffs| {
+        let object = TeamChannel { handoffs, ..(*world.state.team_channels[&id]).clone() }.stored();
+        world.accepts(None, Operation::Save { id: Some(id), object });
+    };
+    follow(&mut world, vec![schedule]);
+    world.wait_until(hour(21));
+    assert_eq!(told(&mut world), "10h announce 10h, 20h announce 20h");
+
+    let new = NewOverride { user: world.user("cid"), start: hour(21), end: hour(22) };
+    world.accepts(Some("cid"), Operation::ImportOverride { schedule, new });
+    world.wait_until(hour(23));
+    assert_eq!(told(&mut world), "21h announce 21h, 22h announce 22h");
+
+    follow(&mut world, Vec::new());
+    world.wait_until(hour(41));
+    assert_eq!(told(&mut world), "");
 }

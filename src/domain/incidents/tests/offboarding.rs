@@ -48,6 +48,11 @@ fn past_shifts_stay_as_they_were_served() {
     );
 }
 
+fn assignees(world: &World) -> String {
+    let incident = world.state.incidents.values().next().unwrap();
+    Vec::from_iter(incident.assignments.iter().map(|assignment| world.name(assignment.user))).join(" ")
+}
+
 #[test]
 fn an_incident_that_only_they_were_working_on_pages_again() {
     for (to, paged) in [(None, "bob"), (Some("cid"), "cid")] {
@@ -55,15 +60,37 @@ fn an_incident_that_only_they_were_working_on_pages_again() {
         world.accepts(Some("eve"), offboard(&world, "ann", to));
         let incident = world.state.incidents.values().next().unwrap();
         assert_eq!(incident.status, Status::Triggered);
-        assert_eq!(Vec::from_iter(incident.assignments.iter().map(|it| world.name(it.user))), [paged]);
+        assert_eq!(assignees(&world), paged);
+    }
+}
+
+#[test]
+fn an_incident_keeps_escalating_after_a_successor_takes_over() {
+    let mut world = team("policy ann,bob 30m / eve 30m; 1h trigger db");
+    world.accepts(Some("eve"), offboard(&world, "ann", Some("cid")));
+    assert_eq!(assignees(&world), "cid bob");
+    world.wait_until(world.now.plus(std::time::Duration::from_mins(31)));
+    assert_eq!(assignees(&world), "eve");
+}
+
+#[test]
+fn an_incident_that_reached_them_through_a_team_is_handed_over() {
+    for (to, assigned) in [(None, "bob"), (Some("cid"), "bob cid")] {
+        let mut world = team("team dba ann,bob; policy +dba 30m; 1h trigger db; 61m ann ack 1");
+        world.accepts(Some("eve"), offboard(&world, "ann", to));
+        assert_eq!(assignees(&world), assigned);
     }
 }
 
 #[test]
 fn a_level_that_is_theirs_alone_needs_a_successor_who_is_told() {
     let mut world = team("policy ann 30m / ann,cid 30m; override ops ann 12h 14h");
-    world.rejects(Some("eve"), offboard(&world, "ann", None), "those of ann alone");
-    world.rejects(Some("eve"), offboard(&world, "ann", Some("ann")), "must be another user");
+    world.rejects(
+        Some("eve"),
+        offboard(&world, "ann", None),
+        "ann has on-call duties that nobody else covers",
+    );
+    world.rejects(Some("eve"), offboard(&world, "ann", Some("ann")), "must be a different user");
     world.accepts(Some("eve"), offboard(&world, "ann", Some("cid")));
     assert!(world.state.policies[&world.policy].rules.iter().all(|rule| rule.targets.len() == 1));
     assert!(world.take_notices().contains(&("cid".to_owned(), Notice::TookOverLevel(world.policy))));
@@ -76,6 +103,6 @@ fn a_plan_that_is_out_of_date_does_nothing() {
     let plan = offboard(&world, "ann", None);
     let event = world.event(crate::event::EventAction::Trigger, "db", 1, std::time::Duration::ZERO);
     world.decide(&[event]);
-    world.rejects(Some("eve"), plan, "have changed meanwhile");
+    world.rejects(Some("eve"), plan, "have changed in the meantime");
     assert_eq!(world.on_call("ops", &[0]), "ann");
 }

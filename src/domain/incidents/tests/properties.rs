@@ -215,6 +215,8 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
             vec![Input::Archived { number, revision }]
         }
         Step::Poison(known) => vec![Input::Poison(Poison {
+            trigger: None,
+            needs_last_resort: false,
             address: EventAddress { door: Uuid::from_u128(1), seq: 1, index: 0 },
             command_id: (!known).then(|| Uuid::from_u128(77)),
             routing_key: known.then(key),
@@ -256,6 +258,7 @@ fn new_incident(world: &World, key: Option<u8>) -> NewIncident {
         incident_key: key.map(|key| DedupKey::new(key.to_string())),
         assignees: vec![],
         policy: None,
+        conference_bridge: None,
     }
 }
 

@@ -36,9 +36,9 @@ fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
         "silent cid; 0m trigger db; 1m ann ask 1 cid; 2m bob join 1; 3m ann resolve 1; 4m ann ask 1 bob",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 level 0: NoContactMethod
-         2m: rejected: you were not asked to help with incident #1: acknowledge it, or add yourself as a responder
+         2m: rejected: you have no responder request for incident #1: acknowledge it, or add yourself as a responder
          3m: #1 resolved (Requested)
-         4m: rejected: incident #1 is resolved already",
+         4m: rejected: incident #1 is already resolved",
     );
     let (world, _) = run("0m trigger db; 1m ann ask 1 bob; 2m bob join 1");
     let responder = &world.state.incidents[&IncidentNumber::new(1)].responders[0];
@@ -67,7 +67,7 @@ fn subscribers_are_told_also_that_it_is_over() {
         "0m trigger db; 1m ann subscribe 1 bob,cid,bob; 2m ann tell 1 soon; 3m ann resolve 1; 4m ann tell 1 over",
         "0m: #1 opened, #1 level 1 ann, page ann
          2m: tell bob, tell cid
-         3m: #1 resolved (Requested)
+         3m: #1 resolved (Requested), page bob, page cid
          4m: tell bob, tell cid",
     );
     let (mut world, _) = run("0m trigger db; 1m ann subscribe 1 bob,cid");
@@ -95,10 +95,14 @@ fn notes_are_changed_by_their_author_or_an_admin() {
         let CommandResult::Rejected(rejection) = world.submit(Some(user), ask) else { panic!("{says}") };
         assert!(rejection.to_string().contains(says), "{rejection}");
     };
-    refused("bob", edit("a switch"), "only its author or an admin");
+    refused("bob", edit("a switch"), "only the author or an admin");
     refused("ann", edit("  "), "content cannot be empty");
-    refused("ann", Operation::EditNote { incident, entry: 0, content: "x".into() }, "no note with the id");
-    refused("ann", Operation::DeleteNote { incident, entry: 99 }, "no note with the id");
+    refused(
+        "ann",
+        Operation::EditNote { incident, entry: 0, content: "x".into() },
+        "note 0 of incident #1 not found",
+    );
+    refused("ann", Operation::DeleteNote { incident, entry: 99 }, "note 99 of incident #1 not found");
     assert_eq!(world.submit(Some("ann"), edit("a fuse")), CommandResult::Done(CommandOutput::Unchanged));
     assert_eq!(world.submit(Some("ann"), edit("two fuses")), CommandResult::Done(CommandOutput::Changed));
     let says = |world: &World| world.state.incidents[&incident].log_entry(entry).unwrap().what.clone();

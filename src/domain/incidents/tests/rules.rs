@@ -123,9 +123,9 @@ fn a_global_rule_routes_and_the_target_decides_on() {
         }],
     };
     let route = |to| Actions { route: Some(to), ..Actions::default() };
-    assert_rejected(&mut world, set(RuleScope::Service(db), route(db)), "only a global rule may route");
+    assert_rejected(&mut world, set(RuleScope::Service(db), route(db)), "only global rules can route");
     let gone = "P0GONE0".parse::<ServiceId>().unwrap();
-    assert_rejected(&mut world, set(RuleScope::Global, route(gone)), "no service with the id P0GONE0");
+    assert_rejected(&mut world, set(RuleScope::Global, route(gone)), "no service with ID P0GONE0");
     assert!(matches!(
         world.submit(None, set(RuleScope::Global, route(db))),
         CommandResult::Done(CommandOutput::Changed)
@@ -136,7 +136,7 @@ fn a_global_rule_routes_and_the_target_decides_on() {
     ));
     let verdict = world.submit(None, Operation::DeleteService { id: db });
     assert!(
-        matches!(&verdict, CommandResult::Rejected(Rejection::InUse { errors }) if errors[0].contains("routes to it"))
+        matches!(&verdict, CommandResult::Rejected(Rejection::InUse { errors }) if errors[0].contains("routes to this service"))
     );
 }
 
@@ -180,10 +180,13 @@ fn bad_rules_are_refused_with_their_name_and_place() {
     check("bad if severity == then suppress", "event_rules[1] (`bad`).condition: ");
     check("bad then set source={{ sorce }}", "event_rules[1] (`bad`).actions.source: unknown name `sorce`");
     check("bad then note {{ x", "event_rules[1] (`bad`).actions.note: ");
-    check("bad then drop, severity info", "`drop` goes with no other action");
-    check("good then stop", "event_rules[1].name: there is another rule `good`");
+    check("bad then drop, severity info", "`drop` cannot be combined with other actions");
+    check("good then stop", "event_rules[1].name: duplicate rule name `good`");
     check(" then stop", "event_rules[1].name cannot be empty");
-    check("bad then pause 48h", "event_rules[1] (`bad`).actions.pause is 172800 s");
+    check(
+        "bad then pause 48h",
+        "event_rules[1] (`bad`).actions.pause must be between 1 and 86400 seconds (got 172800)",
+    );
     assert!(world.state.rules.is_empty(), "nothing half applied");
 }
 

@@ -310,11 +310,12 @@ fn people_may_take_over() {
          2m: #1 level 0: EveryMessageFailed, #1 level 1 ann, page ann",
     );
     check(
-        "0m trigger db; 1m ann ack 1; 2m ann level 1 2; 3m ann level 1 3; 40m",
+        "0m trigger db; 1m ann ack 1; 2m ann level 1 2; 3m ann level 1 3; 4m ann level 1 4; 40m",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 acknowledged
          2m: #1 triggered again, #1 level 2 bob, page bob
-         3m: rejected: escalation_level is 3: escalation policy `two` has the levels 1 to 2
+         3m: rejected: incident #1 is already at the last level of escalation policy `two`
+         4m: rejected: invalid escalation_level 4: escalation policy `two` has levels 1 to 2
          32m: #1 last resort eve, #1 exhausted, page eve",
     );
     check(

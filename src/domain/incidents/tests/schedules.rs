@@ -165,16 +165,16 @@ fn a_layer_that_makes_no_sense_is_refused_and_the_field_named() {
         &problem(|it| it.users.clear()),
         "schedule_layers[1].users is empty: a rotation needs at least one user",
     );
-    starts(&problem(|it| it.users.push(nobody)), "schedule_layers[1].users[2]: no user with the id PNOBODY");
-    starts(
-        &problem(|it| it.end = Some(it.start)),
-        "schedule_layers[1].end is not after its start: give a later end",
-    );
+    starts(&problem(|it| it.users.push(nobody)), "schedule_layers[1].users[2]: no user with ID PNOBODY");
+    starts(&problem(|it| it.end = Some(it.start)), "schedule_layers[1].end must be after the start");
     starts(
         &problem(|it| it.turn = Duration::ZERO),
-        "schedule_layers[1].rotation_turn_length_seconds is 0 s: it must be between 900 s and 31622400 s",
+        "schedule_layers[1].rotation_turn_length_seconds must be between 900 and 31622400 seconds (got 0)",
     );
-    starts(&problem(|it| it.turn = 400 * DAY), "schedule_layers[1].rotation_turn_length_seconds is 3456");
+    starts(
+        &problem(|it| it.turn = 400 * DAY),
+        "schedule_layers[1].rotation_turn_length_seconds must be between 900 and 31622400 seconds (got 3456",
+    );
     starts(
         &problem(|it| it.start = Timestamp::from_millis(-1)),
         "schedule_layers[1].start must be between 1970 and 2200",
@@ -186,8 +186,14 @@ fn a_layer_that_makes_no_sense_is_refused_and_the_field_named() {
     };
     starts(&restricted(None, 86_400, 60), "schedule_layers[1].restrictions[0].start_time_of_day");
     starts(&restricted(Some(8), 0, 60), "schedule_layers[1].restrictions[0].start_day_of_week");
-    starts(&restricted(None, 0, 86_401), "schedule_layers[1].restrictions[0].duration_seconds is 86401 s");
-    starts(&restricted(Some(1), 0, 0), "schedule_layers[1].restrictions[0].duration_seconds is 0 s");
+    starts(
+        &restricted(None, 0, 86_401),
+        "schedule_layers[1].restrictions[0].duration_seconds must be between 1 and 86400 seconds (got 86401)",
+    );
+    starts(
+        &restricted(Some(1), 0, 0),
+        "schedule_layers[1].restrictions[0].duration_seconds must be between 1 and 604800 seconds (got 0)",
+    );
 }
 
 #[test]
@@ -206,7 +212,7 @@ fn a_schedule_needs_a_name_of_its_own_and_a_zone_that_exists() {
     };
     says(None, Some("UTC"), "name cannot be empty");
     says(Some("x"), None, "time_zone cannot be empty");
-    says(Some("x"), Some("Mars/Olympus"), "time_zone `Mars/Olympus` does not exist");
+    says(Some("x"), Some("Mars/Olympus"), "unknown time_zone `Mars/Olympus`");
     says(Some(" OPS"), Some("UTC"), "Name has already been taken");
 }
 
@@ -261,9 +267,10 @@ fn a_preview_changes_nothing() {
         time_zone: Some("UTC".into()),
         ..change(vec![fields(&world)])
     };
-    let made = preview_schedule(&world.state, None, &new, world.now).unwrap();
+    let (_, made) = preview_schedule(&world.state, None, &new, world.now).unwrap();
     assert_eq!((made.layers.len(), made.id == id), (1, false));
-    let changed = preview_schedule(&world.state, Some(id), &change(vec![fields(&world)]), world.now).unwrap();
+    let (_, changed) =
+        preview_schedule(&world.state, Some(id), &change(vec![fields(&world)]), world.now).unwrap();
     assert_eq!((changed.layers.len(), changed.id), (2, id));
     let nobody = LayerFields { users: Vec::new(), ..fields(&world) };
     let rejection = preview_schedule(&world.state, Some(id), &change(vec![nobody]), world.now).unwrap_err();
@@ -287,11 +294,11 @@ fn overrides_change_only_what_is_still_to_come() {
     };
     says(new(at(8), at(9)), "override.end is in the past");
     says(new(at(8), at(10)), "override.end is in the past");
-    says(new(at(12), at(12)), "override.end is not after its start");
+    says(new(at(12), at(12)), "override.end must be after override.start");
     says(new(at(11), at(99_999_999)), "override.end must be between 1970 and 2200");
     let nobody = "PNOBODY".parse::<UserId>().unwrap();
     let strange = NewOverride { user: nobody, start: at(11), end: at(12) };
-    says(Operation::CreateOverride { schedule, new: strange }, "override.user: no user with the id PNOBODY");
+    says(Operation::CreateOverride { schedule, new: strange }, "override.user: no user with ID PNOBODY");
     // The past stays as it was: the override begins now.
     let running = OverrideId::from(world.create(new(at(8), at(12))));
     let later = OverrideId::from(world.create(new(at(20), at(21))));
@@ -338,7 +345,7 @@ fn what_is_in_use_is_not_deleted() {
     let missing = "PNOTHER".parse::<ScheduleId>().unwrap();
     let verdict = world.submit(None, change_policy(target(Target::Schedule(missing))));
     let CommandResult::Rejected(rejection) = verdict else { panic!("a policy that points nowhere") };
-    assert_eq!(rejection.to_string(), "level 1: no schedule with the id PNOTHER");
+    assert_eq!(rejection.to_string(), "level 1: no schedule with ID PNOTHER");
     world.submit(None, change_policy(target(Target::Schedule(schedule))));
     let verdict = world.submit(None, Operation::DeleteSchedule { id: schedule });
     let errors = vec!["Schedule can't be deleted if it's being used by escalation policies".to_owned()];
@@ -346,7 +353,7 @@ fn what_is_in_use_is_not_deleted() {
     let cid = world.user("cid");
     let verdict = world.submit(None, Operation::DeleteUser { id: cid });
     let CommandResult::Rejected(rejection) = verdict else { panic!("a user on a schedule") };
-    assert!(rejection.to_string().contains("it is on schedule `ops`"), "{rejection}");
+    assert!(rejection.to_string().contains("they are on schedule `ops`"), "{rejection}");
 
     // Feeds and calendars are removed with their schedule or user.
     let feed =
@@ -357,6 +364,8 @@ fn what_is_in_use_is_not_deleted() {
     let calendar = |users: Vec<UserId>| {
         Operation::CreateCalendar(Box::new(CalendarChange {
             url: None,
+            filter: None,
+            user_absences: Vec::new(),
             name: Some("leave".into()),
             users: Some(users),
             absences: Some(vec![Span { start: START, end: START.plus(DAY) }]),
@@ -402,6 +411,8 @@ fn a_feed_ends_and_a_calendar_changes() {
     let bob = world.user("bob");
     let new = CalendarChange {
         url: None,
+        filter: None,
+        user_absences: Vec::new(),
         name: Some("leave".into()),
         users: Some(vec![ann, bob, ann]),
         absences: Some(vec![span(3, 4), span(1, 2)]),

@@ -4,7 +4,8 @@
 //! inputs that are decided as one batch. `trigger KEY`, `ack KEY` and `resolve KEY` are events; `door=2` lets them come
 //! by another door, `late=3s` says how long ago they were accepted. `ann ack 1` and the like are commands.
 //! `page 1 reached|failed|unknown` is what became of a page; `undelivered 1`: its message did not arrive after all. Before the times, the installation is changed:
-//! `policy ann,bob 10m / cid 5m x2` (`@ops` is a schedule, `rr:ann,bob` a round robin), `schedule ops ann,bob 1h`,
+//! `policy ann,bob 10m / cid 5m x2` (`@ops` is a schedule, `+ops` a team, `rr:ann,bob` a round robin), `team ops ann,bob`,
+//! `schedule ops ann,bob 1h`,
 //! `override ops cid 10m 20m`, `away ann 10m 20m`, `silent ann`, `ack-timeout 10m`, `auto-resolve 4h`, `disabled`,
 //! `rules ann low`, `reminders 5m`, `reopen 10m`, `hours 9 17`, `hand-over`. With a time and `set` it is changed then:
 //! `5m set override ops cid 5m 20m`, `5m set turns ops bob,ann 1h` (other turns of a schedule).
@@ -17,6 +18,7 @@ use super::world::{START, World, layer, level};
 use crate::command::{
     CommandOutput, CommandResult, IncidentChange, Operation, PolicyChange, ServiceChange, StatusChange,
 };
+use crate::desired::{Desired, DesiredMember, DesiredTeam};
 use crate::event::EventAction;
 use crate::id::IncidentNumber;
 use crate::incident::{NotifyOutcome, PageId};
@@ -30,6 +32,7 @@ use crate::schedule::changes::{CalendarChange, NewOverride, ScheduleChange};
 use crate::schedule::{LevelOnCall, OnCallSource, Span};
 use crate::service::{HoursUrgency, UrgencyRule};
 use crate::support_hours::{Edge, ScheduledAction, SupportHours};
+use crate::team::TeamRole;
 use crate::user::Urgency;
 
 /// Runs a scenario. `expected` has one line per instant with facts; indentation does not matter.
@@ -100,6 +103,7 @@ fn set_up(world: &mut World, what: &str, rest: &str) {
         "policy" => policy(world, rest),
         "silent" => return world.drop_contacts(rest),
         "schedule" => return schedule(world, rest),
+        "team" => return team(world, rest),
         "turns" => turns(world, rest),
         "override" | "away" => return temporary_change(world, what, rest),
         "ack-timeout" => service(ServiceChange {
@@ -169,11 +173,24 @@ fn target(world: &World, name: &str) -> crate::policy::Target {
     use crate::policy::Target;
     match name {
         "nobody" => Target::Schedule(world.schedule_id("nobody")),
+        name if name.starts_with('+') => Target::Team(world.team_id(&name[1..])),
         name => match name.strip_prefix('@') {
             Some(schedule) => Target::Schedule(world.schedule_id(schedule)),
             None => Target::User(world.user(name)),
         },
     }
+}
+
+/// `ops ann,bob,~cid` creates the team or replaces its members; `~` marks an observer.
+fn team(world: &mut World, text: &str) {
+    let (name, members) = text.split_once(' ').unwrap_or((text, ""));
+    let member = |name: &str| DesiredMember {
+        user: format!("{}@example.org", name.trim_start_matches('~')).into(),
+        role: if name.starts_with('~') { TeamRole::Observer } else { TeamRole::Responder },
+    };
+    let members = Some(members.split_terminator(',').map(member).collect());
+    let team = DesiredTeam { name: name.into(), description: None, members, test_before_shift: None };
+    world.accepts(None, Operation::Configure(vec![Desired::Team(Box::new(team))]));
 }
 
 /// `ops ann,bob 1h`
@@ -202,6 +219,8 @@ fn temporary_change(world: &mut World, what: &str, text: &str) {
     } else {
         let change = CalendarChange {
             url: None,
+            filter: None,
+            user_absences: Vec::new(),
             name: Some("leave".into()),
             users: Some(vec![world.user(words[0])]),
             absences: Some(vec![Span { start: at(words[1]), end: at(words[2]) }]),
@@ -219,6 +238,7 @@ fn input(world: &mut World, words: &str) -> Vec<Input> {
         "resolve" => EventAction::Resolve,
         "ping" => return vec![super::script_steps::ping(world, &words[1..])],
         "restart" => return vec![super::script_steps::restart(world)],
+        "outage" | "rejected" => return vec![super::script_steps::activity(world, &words)],
         "page" => return page(world, words[1].parse().unwrap(), words[2]),
         "undelivered" => return vec![super::script_steps::undelivered(world, words[1].parse().unwrap())],
         user => return vec![command(world, user, &words[1..])],

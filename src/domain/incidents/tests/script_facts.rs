@@ -28,7 +28,7 @@ pub(super) fn fact(world: &World, fact: &Fact) -> Option<String> {
         }
         Fact::IncidentReleased { number, reason, .. } => format!("{number:?} released ({reason:?})"),
         Fact::HeartbeatMissed { .. } => "heartbeat missed".to_owned(),
-        Fact::HeartbeatPostponed { due_at, .. } => {
+        Fact::HeartbeatPostponed { due_at, .. } | Fact::HeartbeatExtended { due_at, .. } => {
             format!("heartbeat waited for until {}", since_start(*due_at))
         }
         Fact::OutageNoticed { .. } => "outage noticed".to_owned(),

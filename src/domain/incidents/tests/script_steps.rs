@@ -4,14 +4,15 @@
 //! …` (without `if`: always), `group time 5m`, `group all source,component 10m`, `auto-pause 5m`, `severity-based`,
 //! `window 10m 30m if CONDITION`, `end-window` and `window-for db` (the last one), `heartbeat job 60s 10s` (period and
 //! grace). Events take `source=db-1` and the like; other names are custom details. Then `ping job`, `ping job start`,
-//! `ping job exit=3`; `restart`; `2h asleep`. Checks of heartbeats are spread: the one of `job` with a grace of 5
+//! `ping job exit=3`; `restart`; `outage 5m`; `rejected job`; `2h asleep`. Checks of heartbeats are spread: the one of `job` with a grace of 5
 //! minutes is 25 s later, which follows from its id.
 
 use std::time::Duration;
 
 use super::script::duration;
 use super::world::{START, World, level};
-use crate::command::{CommandResult, Operation, PolicyChange, ServiceChange};
+use crate::activity::{Activity, AwayCause, Lapse, LapseKind};
+use crate::command::{Actor, Command, CommandResult, Operation, PolicyChange, ServiceChange};
 use crate::event::{EventAddress, RawBody, Severity};
 use crate::expression::{Condition, Template};
 use crate::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
@@ -19,6 +20,7 @@ use crate::id::{PolicyId, ServiceId};
 use crate::incidents::input::Input;
 use crate::maintenance::WindowChange;
 use crate::rule::{Actions, Field, Rule, RuleScope};
+use crate::schedule::Span;
 use crate::service::{Grouping, RoutingKey, UrgencyRule};
 
 pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
@@ -183,7 +185,24 @@ pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
 }
 
 pub(super) fn restart(world: &mut World) -> Input {
-    Input::DoorRegistered { door: world.id(), process: world.id(), at: world.now }
+    Input::DoorRegistered { door: world.id(), process: world.id(), at: world.now, is_replay: false }
+}
+
+/// A server reports an outage of this length that has just ended, or that it has just rejected a heartbeat's ping.
+pub(super) fn activity(world: &mut World, words: &[&str]) -> Input {
+    let now = world.now;
+    let mut activity = Activity { at: now, ..Activity::default() };
+    match duration(words[1]) {
+        Some(length) => {
+            let span = Span { start: now.minus(length), end: now };
+            activity.lapses.push(Lapse { span, node: "a".into(), kind: LapseKind::Away(AwayCause::Stopped) });
+        }
+        None => activity.rejected_pings.push((world.state.heartbeat_keys[&key_of(words[1])], now)),
+    }
+    let operation = Operation::RecordActivity(Box::new(activity));
+    let command =
+        Command { id: world.id(), actor: Actor::SERVER, accepted_at: now, idempotency_key: None, operation };
+    Input::Command(Box::new(command))
 }
 
 /// Sets fields of an event, and its body.

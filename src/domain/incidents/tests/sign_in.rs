@@ -35,7 +35,7 @@ fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
         let [by_wrong, first, second] = [wrong, right, right].map(|proof| redeem(&mut world, 1, proof));
         world.rejects(None, by_wrong, "it has expired");
         world.accepts(None, first);
-        world.rejects(None, second, "it was used at");
+        world.rejects(None, second, "it was already used at");
         issue(&mut world, 2, kind);
         world.now = world.now.plus(lifetime);
         let late = redeem(&mut world, 2, right);

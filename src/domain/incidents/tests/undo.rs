@@ -117,21 +117,21 @@ fn what_others_did_since_is_not_undone() {
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 acknowledged
          2m: #1 acknowledged
-         3m: rejected: nothing was undone: bob has acted on incident #1 since",
+         3m: rejected: nothing was undone: bob has since acted on incident #1",
     );
     check(
         "ack-timeout 2m; 0m trigger db; 1m ann ack 1; 3m; 4m ann undo",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 acknowledged
          3m: #1 triggered again, #1 level 1 ann, page ann
-         4m: rejected: nothing was undone: incident #1 has moved on since",
+         4m: rejected: nothing was undone: incident #1 has changed since then",
     );
     check(
         "0m trigger a + trigger b; 1m ann merge 1 2; 2m bob resolve 1; 3m ann undo",
         "0m: #1 opened, #1 level 1 ann, #2 opened, #2 level 1 ann, page ann, page ann
          1m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 })
          2m: #1 resolved (Requested)
-         3m: rejected: nothing was undone: incident #1, into which #2 was merged, is not open any more",
+         3m: rejected: nothing was undone: incident #2 was merged into #1, which is no longer open",
     );
     // Of several, those that can be.
     check(
@@ -150,10 +150,10 @@ fn only_the_last_own_action_and_only_for_a_while() {
         let last = told.lines().last().unwrap();
         assert!(last.contains("rejected") && last.contains(says), "{story}: {last}");
     };
-    refused("0m trigger db; 1m ann undo", "there is nothing to undo");
-    refused("0m trigger db; 1m ann ack 1; 2m bob undo", "there is nothing to undo");
-    refused("0m trigger db; 1m ann ack 1; 2m ann undo; 3m ann undo", "there is nothing to undo");
-    refused("0m trigger db; 1m ann ack 1; 12m ann undo", "for 10 minutes only");
+    refused("0m trigger db; 1m ann undo", "nothing to undo");
+    refused("0m trigger db; 1m ann ack 1; 2m bob undo", "nothing to undo");
+    refused("0m trigger db; 1m ann ack 1; 2m ann undo; 3m ann undo", "nothing to undo");
+    refused("0m trigger db; 1m ann ack 1; 12m ann undo", "only be undone within 10 minutes");
     let resolved = "0m trigger a + trigger b; 1m ann ack 1; 2m ann resolve 2; 3m ann undo";
     refused(resolved, "to resolve, which cannot be undone");
     refused("0m trigger db; 1m ann ack 1; 2m ann unack 1; 3m ann undo", "to unacknowledge, which cannot");

@@ -85,22 +85,22 @@ fn it_is_refused_where_somebody_acted_since_or_it_is_over() {
     let (made, gone) = ("1m ann cover ops cid 5m 30m", "1m bob cover ops cid 5m 30m; 2m ann uncover ops 1");
     refused(
         &format!("{made}; 2m bob uncover ops 1; 3m ann undo"),
-        "the override was changed or removed since",
+        "the override has since been changed or deleted",
     );
     refused(
         &format!("{made}; 7m bob uncover ops 1; 8m ann undo"),
-        "the override was changed or removed since",
+        "the override has since been changed or deleted",
     );
     refused(
         &format!("{made}; 12m ann undo"),
-        "to create an override at 2026-01-01T00:01:00Z: it can be undone for 10",
+        "to create an override at 2026-01-01T00:01:00Z, but actions can only be undone within 10",
     );
-    refused("1m ann cover ops cid 2m 3m; 3m ann undo", "the override has ended by now");
+    refused("1m ann cover ops cid 2m 3m; 3m ann undo", "the override has already ended");
     refused("1m ann cover ops cid 2m 4m; 2m ann uncover ops 1; 4m ann undo", "would have ended by now");
     let other = "3m bob cover ops bob 20m 40m; 4m ann undo";
-    refused(&format!("{gone}; {other}"), "another override was made for that time since");
-    refused(&format!("{gone}; 3m bob undo"), "the override was changed or removed since");
-    refused(&format!("{gone}; 3m ann undo; 4m ann undo"), "there is nothing to undo");
+    refused(&format!("{gone}; {other}"), "another override has since been created for that time");
+    refused(&format!("{gone}; 3m bob undo"), "the override has since been changed or deleted");
+    refused(&format!("{gone}; 3m ann undo; 4m ann undo"), "nothing to undo");
     // An override for another time does not matter.
     check_on_call(
         &format!("{gone}; 3m bob cover ops bob 30m 40m; 4m ann undo"),
@@ -109,7 +109,7 @@ fn it_is_refused_where_somebody_acted_since_or_it_is_over() {
     let mut world = run(&format!("schedule ops ann 10h; {made}")).0;
     world.submit(None, Operation::DeleteSchedule { id: world.schedule_id("ops") });
     let CommandResult::Rejected(rejection) = world.submit(Some("ann"), Operation::Undo) else { panic!() };
-    assert!(rejection.to_string().contains("the schedule was removed"), "{rejection}");
+    assert!(rejection.to_string().contains("the schedule was deleted"), "{rejection}");
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn it_is_the_last_own_action_whatever_was_before() {
         "schedule ops ann 10h; 0m trigger db; 1m ann ack 1; 2m ann cover ops cid 5m 30m; 3m ann undo; 4m ann undo",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 acknowledged
-         4m: rejected: there is nothing to undo: your last action is undone or unknown",
+         4m: rejected: nothing to undo: no recent action was found, or it has already been undone",
     );
     check(
         "schedule ops ann 10h; 0m trigger db; 2m ann cover ops cid 5m 30m; 3m ann ack 1; 4m ann undo",

@@ -77,7 +77,11 @@ fn a_window_can_end_early_or_move() {
         let told = super::script::describe(&world, &facts);
         assert_eq!(told, "16m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann");
         assert!(world.state.windows[&id].is_past(world.now), "it stays as one that is over");
-        assert_rejected(&mut world, Operation::DeleteWindow { id }, "past ones cannot be deleted");
+        assert_rejected(
+            &mut world,
+            Operation::DeleteWindow { id },
+            "cannot delete a maintenance window that has already ended",
+        );
     }
     let mut world = held();
     let id = last(&mut world);
@@ -88,7 +92,7 @@ fn a_window_can_end_early_or_move() {
     // A window that has not begun is deleted without a trace.
     let (mut world, _) = run("window 10m 30m; 5m");
     let id = last(&mut world);
-    assert_rejected(&mut world, Operation::EndWindow { id }, "has not begun");
+    assert_rejected(&mut world, Operation::EndWindow { id }, "has not started");
     world.submit(None, Operation::DeleteWindow { id });
     assert!(world.state.windows.is_empty() && world.state.window_ends.is_empty());
 }
@@ -108,11 +112,8 @@ fn bad_windows_are_refused() {
     };
     check(WindowChange { services: None, ..good.clone() }, "services cannot be empty");
     check(WindowChange { end: None, ..good.clone() }, "end_time cannot be empty");
-    check(WindowChange { end: at(10), ..good.clone() }, "it must be after start_time");
-    check(
-        WindowChange { start: Some(Timestamp::EPOCH), end: Some(START), ..good.clone() },
-        "it is over already",
-    );
+    check(WindowChange { end: at(10), ..good.clone() }, "must be after start_time");
+    check(WindowChange { start: Some(Timestamp::EPOCH), end: Some(START), ..good.clone() }, "is in the past");
     let condition = Some(Some(Condition::new("nope == 1")));
     check(WindowChange { condition, ..good.clone() }, "condition: unknown name `nope`");
     let weekly = Weekly {
@@ -122,7 +123,7 @@ fn bad_windows_are_refused() {
         duration: Duration::from_secs(90_000),
         until: None,
     };
-    let text = "recurrence.time_zone: `Mars/Olympus` is no time zone";
+    let text = "recurrence.time_zone: unknown time zone `Mars/Olympus`";
     check(WindowChange { weekly: Some(Some(weekly.clone())), ..good.clone() }, text);
     for text in ["recurrence.days_of_week", "recurrence.start_time_of_day", "recurrence.duration_seconds"] {
         check(WindowChange { weekly: Some(Some(weekly.clone())), ..good.clone() }, text);

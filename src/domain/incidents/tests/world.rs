@@ -10,7 +10,7 @@ use crate::command::{
     Operation, PolicyChange, ServiceChange,
 };
 use crate::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, Severity};
-use crate::id::{IdKey, ObjectId, PolicyId, ScheduleId, ServiceId, UserId};
+use crate::id::{IdKey, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId, UserId};
 use crate::incidents::decide::{Decision, decide};
 use crate::incidents::evolve::evolve;
 use crate::incidents::fact::Fact;
@@ -171,6 +171,10 @@ impl World {
             .find(|(known, _)| known == name)
             .unwrap_or_else(|| panic!("no schedule {name}"))
             .1
+    }
+
+    pub(crate) fn team_id(&self, name: &str) -> TeamId {
+        self.state.teams.with_name(name).next().unwrap_or_else(|| panic!("no team {name}")).id
     }
 
     pub(crate) fn user(&self, name: &str) -> UserId {

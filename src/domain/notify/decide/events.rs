@@ -53,7 +53,7 @@ impl Draft {
             spare: Vec::new(),
         });
         if waiting >= EVENTS_WAITING_MAX {
-            let reason = Arc::from("too many messages wait for this receiver");
+            let reason = Arc::from("too many messages are queued for this receiver");
             self.end_all(&[NotificationId::new(page, 0)], &failed(&reason));
         }
     }
@@ -86,5 +86,11 @@ impl Draft {
 /// Addresses are read when a message is sent.
 fn contact(to: RecipientId) -> PageContact {
     let address = Sealed { text: "".into(), fingerprint: "".into() };
-    PageContact { id: to.only_contact_method(), channel: Channel::Subscription, address, secret: None }
+    PageContact {
+        id: to.only_contact_method(),
+        channel: Channel::Subscription,
+        address,
+        secret: None,
+        country_code: None,
+    }
 }

@@ -52,7 +52,13 @@ impl Draft {
         let Progress::Claimed { deadline, .. } = first.progress else { return None };
         let (channel, contact_method) = (first.contact.channel, first.contact.id);
         // Anybody can have these sent, and must not push pages out of what is kept.
-        let is_kept = |page: &&Arc<Page>| !matches!(page.purpose, Purpose::Notice(Notice::SignInCode(_)));
+        // A former address cannot reply.
+        let is_kept = |page: &&Arc<Page>| {
+            !matches!(
+                page.purpose,
+                Purpose::Notice(Notice::SignInCode(_) | Notice::SignInAddressChanged { .. })
+            )
+        };
         let page = self.state.pages.get(&id.page()).filter(is_kept)?;
         let user = Recipient::of(page.recipient, channel, contact_method).user()?;
         let numbers = |asks: bool| -> BTreeSet<_> {

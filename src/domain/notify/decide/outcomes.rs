@@ -67,7 +67,7 @@ impl Draft {
 
     /// Ends claims without an outcome in time: their process has ended, or is cut off.
     pub(super) fn expire_claims(&mut self) {
-        let reason = Arc::from("the process that was to send it reported no outcome");
+        let reason = Arc::from("the server that was sending the notification did not report a result");
         let overdue = self.state.claims.iter().take_while(|(at, _)| *at <= self.now);
         let overdue: Vec<_> = overdue.map(|(_, id)| *id).collect();
         self.outcome_unknown(&overdue, &reason, None);

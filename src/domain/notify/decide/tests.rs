@@ -42,6 +42,7 @@ fn service(n: u64) -> PageSourceId {
 /// A contact method of a user, one per channel.
 fn contact(of: u64, channel: Channel) -> PageContact {
     PageContact {
+        country_code: None,
         id: ContactMethodId::from(object(3_000 + of * 10 + channel as u64)),
         channel,
         address: Sealed { text: Arc::from("sealed"), fingerprint: Arc::from("print") },

@@ -50,6 +50,7 @@ pub(super) fn schedule(zone: &str) -> Schedule {
         time_zone: zone.into(),
         layers: Vec::new(),
         overrides: Vec::new(),
+        team_order: Vec::new(),
         created_at: Timestamp::EPOCH,
     }
 }

@@ -167,7 +167,7 @@ proptest! {
         schedule.overrides.clear();
         let on_call = |schedule: &Schedule| ResolvedSchedule::new(schedule, &absences).on_call(now).map(|it| it.user);
         if let Some(before) = on_call(&schedule).filter(|user| !remove.contains(user)) {
-            let change = crate::schedule::rotation::RotationChange { order: Vec::new(), add, remove };
+            let change = crate::schedule::rotation::RotationChange { order: Vec::new(), add, remove, from: None };
             let zone = pd_base::zone::Zone::named_or_utc(&schedule.time_zone);
             schedule.layers[0].users = schedule.layers[0].users_after(&change, &zone, now);
             prop_assert_eq!(on_call(&schedule), Some(before));

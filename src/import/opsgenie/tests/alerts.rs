@@ -113,9 +113,15 @@ fn what_is_not_understood_pages_and_is_listed() {
             "boss",
             ["regular expressions", "`regex / message matches"],
         ),
-        ("regex", json!({"message": "other"}), "nobody", "boss", ["page at once", "`regex`"]),
-        ("office", json!({"tags": ["desk"]}), "ann", "bob", ["routes with hours", "`office / tags"]),
-        ("office", json!({"message": "m"}), "in 5m", "bob", ["page at once", "`office`"]),
+        ("regex", json!({"message": "other"}), "nobody", "boss", ["pages immediately", "`regex`"]),
+        (
+            "office",
+            json!({"tags": ["desk"]}),
+            "ann",
+            "bob",
+            ["routes with time restrictions", "`office / tags"],
+        ),
+        ("office", json!({"message": "m"}), "in 5m", "bob", ["pages immediately", "`office`"]),
         (
             "vague",
             json!({"message": "xx"}),
@@ -123,16 +129,16 @@ fn what_is_not_understood_pages_and_is_listed() {
             "eve",
             ["notification policies with regular", "`pattern`"],
         ),
-        ("vague", json!({"message": "m"}), "nobody", "eve", ["page at once", "`rest`"]),
+        ("vague", json!({"message": "m"}), "nobody", "eve", ["pages immediately", "`rest`"]),
+        ("template", json!({"message": "P1 down"}), "ann", "boss", ["templated priorities", "`template`"]),
         (
-            "template",
-            json!({"message": "P1 down"}),
-            "ann",
-            "boss",
-            ["priorities from templates", "`template`"],
+            "novel",
+            json!({"tags": ["x"]}),
+            "unknown",
+            "gil",
+            ["teams with the unsupported field `routes.unless`", "`novel`"],
         ),
-        ("novel", json!({"tags": ["x"]}), "unknown", "gil", ["teams with `routes.unless`", "`novel`"]),
-        ("helped", json!({"tags": ["vip"]}), "fay", "boss", ["responders that alert policies add", "`help`"]),
+        ("helped", json!({"tags": ["vip"]}), "fay", "boss", ["responders added or replaced", "`help`"]),
         ("global", json!({"message": "m"}), "nobody", "boss", ["without a team", "`global`"]),
         (
             "global",
@@ -141,7 +147,7 @@ fn what_is_not_understood_pages_and_is_listed() {
             "boss",
             ["without a team", "`global`"],
         ),
-        ("global", to(&[who("user", "away")], json!({})), "ida", "away", ["name the user", "`away@"]),
+        ("global", to(&[who("user", "away")], json!({})), "ida", "away", ["directly to the user", "`away@"]),
     ] {
         assert_eq!(
             imported.result(integration, body.clone(), now()),
@@ -150,7 +156,7 @@ fn what_is_not_understood_pages_and_is_listed() {
         );
         imported.assert_lists(&line);
     }
-    let unread = imported.account.skipped.iter().filter(|line| line.contains("`, which the import does not"));
+    let unread = imported.account.skipped.iter().filter(|line| line.contains("with the unsupported field `"));
     assert_eq!(unread.count(), 1, "{:#?}", imported.account.skipped);
 }
 
@@ -167,7 +173,7 @@ fn nothing_is_silenced_after_what_could_not_be_read() {
         spoil(&mut account);
         let imported = import(account);
         assert_eq!(imported.result("no-tags", json!({"message": "m"}), now()), "boss", "{number}");
-        imported.assert_lists(&["page at once", "`core`"]);
+        imported.assert_lists(&["pages immediately", "`core`"]);
     }
 }
 

@@ -79,13 +79,13 @@ fn layers_that_disagree_with_the_shifts_give_way() {
     let once =
         import(with_schedules(&[schedule("once", &[ann()], |week| if week == 2 { bob() } else { ann() })]));
     assert_eq!(once.paged_on(&[3, 15, 200]), ["ann", "bob", "ann"]);
-    once.assert_lists(&["differ from the layers at times", "`once`"]);
+    once.assert_lists(&["occasionally differ from the layers", "`once`"]);
 
     let often = import(with_schedules(&[schedule("often", &[ann()], |week| {
         if week % 2 == 1 { who("team", "core") } else { ann() }
     })]));
     assert_eq!(often.paged_on(&[3, 8, 134]), ["ann", "hal ida", "hal ida"]);
-    often.assert_lists(&["END about 2026-05-25", "`often`"]);
+    often.assert_lists(&["END around 2026-05-25", "`often`"]);
     assert!(once.is_proved() && often.is_proved());
 
     let warnings = |imported: &Imported, days_later: u64| {
@@ -118,18 +118,18 @@ fn what_lies_beyond_the_timeline_is_kept_or_listed() {
         json!({"type": "time-of-day", "restriction": {"startHour": 0, "endHour": 0}});
     let imported = import(with_schedules(&[nights]));
     assert_eq!(imported.paged_on(&[200]), ["ann bob"]);
-    imported.assert_lists(&["replace nobody", "`whole`"]);
+    imported.assert_lists(&["do not replace the scheduled user", "`whole`"]);
 }
 
 #[test]
 fn the_notification_rule_that_fits_p1_wakes() {
     let rule = |when: &str, method: &str| json!({"criteria": filter(when), "steps": [{"contact": {"method": method, "to": "49-3023125000"}, "sendAfter": minutes(0), "enabled": true}]});
     for (first, high, low, line) in [
-        ("not priority equals P1 & not priority equals P2", "phone", "sms", "depend on the priority"),
+        ("not priority equals P1 & not priority equals P2", "phone", "sms", "depend on priority"),
         ("not priority equals P1 | not priority equals P2", "sms", "sms", ""),
-        ("priority less-than P2", "phone", "sms", "depend on the priority"),
-        ("priority greater-than P3", "sms", "phone", "depend on the priority"),
-        ("tags contains quiet", "phone sms", "phone sms", "all rules that may fit"),
+        ("priority less-than P2", "phone", "sms", "depend on priority"),
+        ("priority greater-than P3", "sms", "phone", "depend on priority"),
+        ("tags contains quiet", "phone sms", "phone sms", "every rule that could match"),
     ] {
         let contacts = ["sms", "voice"]
             .map(|method| json!({"method": method, "to": "49-3023125000", "status": {"enabled": true}}));
@@ -184,7 +184,11 @@ fn a_heartbeat_pages_whom_its_alert_is_routed_to() {
             (policy, &None),
             "{team} {more}"
         );
-        assert_eq!(imported.lists(&["heartbeats that a policy"]), is_listed, "{team} {more}");
+        assert_eq!(
+            imported.lists(&["heartbeats that may be affected by a policy"]),
+            is_listed,
+            "{team} {more}"
+        );
     }
 }
 
@@ -203,7 +207,7 @@ fn nothing_closes_after_a_route_that_is_left_out() {
     account["teams"][2]["routes"][0]["criteria"] = filter("entity matches db.+");
     let imported = import(account);
     assert_eq!(imported.result("calm", json!({"entity": "db1"}), now()), "cy");
-    imported.assert_lists(&["automatic closing after", "`close`"]);
+    imported.assert_lists(&["auto-close that follow", "`close`"]);
 }
 
 #[test]
@@ -211,6 +215,7 @@ fn a_field_of_thousands_is_one_line() {
     let users = (0..25)
         .map(|n| with(user(&format!("u{n:02}")), json!({"quietHours": {"from": 22}, "unused": false})));
     let imported = import(json!({"users": Value::from_iter(users)}));
-    imported.assert_lists(&["users with `quietHours`", "`u09@example.org` and 15 more"]);
+    imported
+        .assert_lists(&["users with the unsupported field `quietHours`", "`u09@example.org` and 15 more"]);
     assert!(!imported.lists(&["unused"]));
 }

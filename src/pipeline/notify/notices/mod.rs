@@ -1,5 +1,6 @@
 //! Writes notices, by the latest state and in the reader's time zone.
 
+mod incidents;
 mod shifts;
 mod sign_in;
 mod weekly_report;
@@ -7,6 +8,7 @@ mod weekly_report;
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
+use pd_domain::channel::PUSH_SUBSCRIPTION_GONE;
 use pd_domain::id::ContactMethodId;
 use pd_domain::incidents::state::State;
 use pd_domain::incidents::table::Object;
@@ -38,42 +40,56 @@ impl Writer<'_> {
             Notice::SignInCode(nonce) => self.code(self.to.recipient.user()?, nonce),
             Notice::Invitation { nonce, by } => self.invitation(self.to.recipient.user()?, nonce, by),
             Notice::CodeGuessed => sign_in::guessed(),
+            Notice::SignInAddressChanged { by } => self.address_changed(by),
+            Notice::SsoLinked => self.sso_linked(),
+            Notice::PushRemoved => self.push_removed(),
+            Notice::PageUnanswered(number) => self.page_unanswered(number),
+            Notice::MadeLead(number) => self.made_lead(number),
+            Notice::LeadDeclined { number, user } => self.lead_declined(number, user),
+            Notice::Reopened(number) => self.reopened(number),
+            Notice::LateUpdate(id) => self.late_update(id),
             Notice::TookOverLevel(id) => took_over(format!(
-                "The escalation policy {} pages you from now on",
+                "You were added to the escalation policy {}",
                 self.name::<EscalationPolicy>(id)
             )),
             Notice::TookOverLastResort => {
-                took_over("From now on you are paged when an escalation reaches nobody else".to_owned())
+                took_over("You are now the last resort, paged when nobody else can be reached".to_owned())
             }
             Notice::PushFailed(id) => self.push_failed(id),
             Notice::Handoff { schedule, at } => self.handoff(schedule, at),
+            Notice::HandoffAnnouncement { schedule, at } => self.handoff_announcement(schedule, at),
         })
     }
 
     fn push_failed(&self, id: ContactMethodId) -> NoticeText {
         let method =
             self.to.recipient.user().and_then(|user| self.state.users.get(&user)?.contact_method(id));
-        let why = method.and_then(|method| method.health.failure.as_ref()).map(|why| format!("Why: {why}."));
+        // A subscription that no longer exists is deleted before this notice is sent.
+        let why = method.map_or(Some(PUSH_SUBSCRIPTION_GONE), |method| method.health.failure.as_deref());
+        let why = why.map(|why| format!("Reason: {why}."));
         NoticeText {
             headline: format!(
-                "pd cannot reach you by push in {}",
-                method.map_or("a browser", |method| &method.label)
+                "pd cannot send push notifications to {}",
+                method.map_or("your browser", |method| &method.label)
             ),
             lines: why
                 .into_iter()
-                .chain(["Open the app on that device, and turn push on again.".to_owned()])
+                .chain(["Open the web app on that device and turn push back on.".to_owned()])
                 .collect(),
             url: Some(self.context.links.of("/app/me")),
         }
     }
 
     fn name<T: Object>(&self, id: T::Id) -> Arc<str> {
-        T::table(self.state).get(&id).map_or("(removed)", |it| it.name()).into()
+        let current = T::table(self.state).get(&id).map(|object| object.name().into());
+        current
+            .or_else(|| self.state.former_name(T::KIND, id.into()).cloned())
+            .unwrap_or_else(|| "(removed)".into())
     }
 
     /// `Mon 5 Jan 09:00`
     fn time(&self, at: Timestamp) -> String {
-        self.to.zone.civil(at).strftime("%a %-d %b %H:%M").to_string()
+        self.to.zone.format_short(at)
     }
 
     fn span(&self, span: Span) -> String {
@@ -88,9 +104,5 @@ impl Writer<'_> {
 }
 
 fn took_over(headline: String) -> NoticeText {
-    NoticeText {
-        headline,
-        lines: vec!["You take the place of a colleague who has left.".to_owned()],
-        url: None,
-    }
+    NoticeText { headline, lines: vec!["You are replacing a colleague who has left.".to_owned()], url: None }
 }

@@ -7,11 +7,11 @@ use pd_domain::cover::Offer;
 use pd_domain::handoff;
 use pd_domain::id::{CalendarId, ScheduleId};
 use pd_domain::notice::MovedShift;
-use pd_domain::schedule::{Calendar, Schedule, Span, join_by_user};
+use pd_domain::schedule::{Calendar, Schedule, Shift, Span, TIME_MAX, join_by_user};
 use pd_domain::user::User;
 
 use super::Writer;
-use crate::notify::transport::NoticeText;
+use crate::notify::transport::{Addressee, NoticeText};
 
 const AHEAD: Duration = Duration::from_hours(28 * 24);
 const SHIFTS_MAX: usize = 14;
@@ -20,7 +20,12 @@ const TITLE_CHARS_MAX: usize = 80;
 
 impl Writer<'_> {
     pub(super) fn shift_gained(&self, shift: MovedShift) -> NoticeText {
-        let (schedule, span) = (self.name::<Schedule>(shift.schedule), self.span(shift.span));
+        // The reader may stay on call after the part that changed, and must not be told an earlier end.
+        let start = shift.span.start.max(self.now);
+        let shifts = self.own_shifts(shift.schedule).unwrap_or_default();
+        let whole = shifts.iter().find(|own| own.start <= start && start < own.end);
+        let end = whole.map_or(shift.span.end, |own| own.end.max(shift.span.end));
+        let (schedule, span) = (self.name::<Schedule>(shift.schedule), self.span(Span { end, ..shift.span }));
         self.moved(shift, format!("You are on call for {schedule} {span}"))
     }
 
@@ -29,13 +34,17 @@ impl Writer<'_> {
         let instead = self.state.schedules.get(&shift.schedule);
         let instead = instead.and_then(|it| self.state.resolve_schedule(it).on_call(shift.span.start));
         let instead = instead.map_or("nobody".into(), |it| self.name::<User>(it.user));
-        self.moved(shift, format!("You are no longer on call for {schedule} {span}: {instead} is"))
+        self.moved(
+            shift,
+            format!("You are no longer on call for {schedule} {span}; {instead} is on call instead"),
+        )
     }
 
     pub(super) fn calendar_unread(&self, id: CalendarId) -> NoticeText {
         let failure = self.state.calendars.get(&id).and_then(|it| it.url()?.failure.as_ref());
-        let why = failure.map(|it| format!("Since {}: {}.", self.time(it.since), it.reason));
-        let cure = "Its earlier absences still count, but new ones do not. `pd calendar import URL` gives it another address.";
+        let why = failure.map(|it| format!("Failing since {}: {}.", self.time(it.since), it.reason));
+        let cure = "Time off that was already imported still applies, but new entries are not being picked up. To \
+             change the URL, run `pd calendar import URL`.";
         NoticeText {
             headline: format!("pd cannot read your calendar {}", self.name::<Calendar>(id)),
             lines: why.into_iter().chain([cure.to_owned()]).collect(),
@@ -47,7 +56,7 @@ impl Writer<'_> {
         let Some((request, reader)) = self.state.cover_requests.get(&number).zip(self.to.recipient.user())
         else {
             return NoticeText {
-                headline: "A request for cover has ended".to_owned(),
+                headline: "This cover request is no longer open".to_owned(),
                 ..NoticeText::default()
             };
         };
@@ -56,22 +65,23 @@ impl Writer<'_> {
         let when = match shifts.as_slice() {
             [one] => self.span(*one),
             several => format!(
-                "in {} shifts, the first {}",
+                "for {} shifts, the first {}",
                 several.len(),
                 several.first().map(|it| self.span(*it)).unwrap_or_default()
             ),
         };
-        let mut lines =
-            vec![format!("The first who accepts has it: by the link, or by `pd cover accept {number}`.")];
+        let mut lines = vec![format!(
+            "The first person to accept takes over. Open the link or run `pd cover accept {number}`."
+        )];
         lines.extend(
             shifts.iter().filter(|_| shifts.len() > 1).map(|shift| format!("- {}", self.span(*shift))),
         );
-        lines.extend((!note.is_empty()).then(|| format!("\n{user} writes: {note}")));
+        lines.extend((!note.is_empty()).then(|| format!("\n{user} wrote: {note}")));
         lines.extend([String::new(), self.zone_line()]);
         let url =
             self.context.links.of(&format!("/cover/{}", self.context.keyring.sign_cover(reader, request)));
         NoticeText {
-            headline: format!("Can you cover for {user} in {schedule} {when}?"),
+            headline: format!("Can you cover for {user} on {schedule} {when}?"),
             lines,
             url: Some(url),
         }
@@ -81,47 +91,88 @@ impl Writer<'_> {
         let note = self.state.handoff_notes.get(&schedule).filter(|note| note.passed_on_at == Some(at));
         let open: Vec<_> = handoff::open_incidents(self.state, schedule).collect();
         let count = match open.len() {
-            0 => "nothing is open".to_owned(),
-            1 => "1 incident is open".to_owned(),
-            count => format!("{count} incidents are open"),
+            0 => "no open incidents".to_owned(),
+            1 => "1 open incident".to_owned(),
+            count => format!("{count} open incidents"),
         };
-        let mut headline = format!("You are on call for {} now: {count}", self.name::<Schedule>(schedule));
+        let mut headline = format!("You are now on call for {}: {count}", self.name::<Schedule>(schedule));
         let mut lines = Vec::new();
         if let Some(note) = note {
             let by = self.name::<User>(note.by);
-            headline += &format!(", and {by} has left a note");
-            lines.extend([format!("{by} writes: {}", note.text), String::new()]);
+            headline += &format!(", and {by} left a note");
+            lines.extend([format!("{by} wrote: {}", note.text), String::new()]);
         }
         for incident in open.iter().take(INCIDENTS_MAX) {
             let state = handoff::standing(incident, |at| self.time(at));
             let title: String = incident.title.chars().take(TITLE_CHARS_MAX).collect();
             lines.push(format!("- #{} {state}: {title}", incident.number));
         }
-        lines.extend([String::new(), format!("`pd handoff` shows all of it. {}", self.zone_line())]);
+        lines.extend([String::new(), format!("Run `pd handoff` for the full summary. {}", self.zone_line())]);
         NoticeText { headline, lines, url: None }
     }
 
+    pub(super) fn handoff_announcement(&self, id: ScheduleId, at: Timestamp) -> NoticeText {
+        let name = self.name::<Schedule>(id);
+        let Some(schedule) = self.state.resolve_schedule_by_id(id) else {
+            return NoticeText {
+                headline: format!("The schedule {name} was deleted"),
+                ..NoticeText::default()
+            };
+        };
+        // A channel has no time zone of its own.
+        let to = Addressee { zone: schedule.zone().clone(), ..self.to.clone() };
+        let writer = Writer { to: &to, ..*self };
+        let mut headline = match schedule.shift(at) {
+            Some(Shift { span, on_call }) if span.end < TIME_MAX => {
+                format!(
+                    "{} is now on call for {name} until {}",
+                    self.name::<User>(on_call.user),
+                    writer.time(span.end)
+                )
+            }
+            Some(Shift { on_call, .. }) => {
+                format!("{} is now on call for {name}", self.name::<User>(on_call.user))
+            }
+            None => format!("Nobody is on call for {name}"),
+        };
+        if let Some(previous) = schedule.on_call(at.minus(Duration::from_millis(1))) {
+            headline += &format!(" (previously {})", self.name::<User>(previous.user));
+        }
+        // The note is meant for the next person on call, and the channel may be a public one.
+        let open = handoff::open_incidents(self.state, id).count();
+        NoticeText {
+            headline,
+            lines: vec![format!("Open incidents: {open}. {}", writer.zone_line())],
+            url: None,
+        }
+    }
+
     fn moved(&self, shift: MovedShift, headline: String) -> NoticeText {
-        let more = if shift.more > 0 { ". Later shifts have changed, too" } else { "" };
-        let by = shift.by.map_or("A calendar or a program".into(), |user| self.name::<User>(user));
+        let more = if shift.more > 0 { ". Later shifts also changed" } else { "" };
+        let by = shift.by.map_or("A calendar sync or API client".into(), |user| self.name::<User>(user));
         let mut lines = vec![format!("{by} made this change."), String::new()];
         lines.extend(self.next_shifts(shift.schedule));
         lines.extend([String::new(), self.zone_line()]);
         NoticeText { headline: headline + more, lines, url: None }
     }
 
-    fn next_shifts(&self, id: ScheduleId) -> Vec<String> {
-        let Some(schedule) = self.state.schedules.get(&id) else { return Vec::new() };
-        let (schedule, range) =
-            (self.state.resolve_schedule(schedule), Span { start: self.now, end: self.now.plus(AHEAD) });
+    /// The reader's shifts in the next four weeks; `None` if the schedule was deleted.
+    fn own_shifts(&self, id: ScheduleId) -> Option<Vec<Span>> {
+        let schedule = self.state.resolve_schedule(self.state.schedules.get(&id)?);
+        let range = Span { start: self.now, end: self.now.plus(AHEAD) };
         let all = join_by_user(&schedule.unclipped(schedule.shifts(range), range));
         let own = all.into_iter().filter(|(_, user)| Some(*user) == self.to.recipient.user());
-        let mut lines: Vec<_> = own.map(|(span, _)| format!("- {}", self.span(span))).collect();
+        Some(own.map(|(span, _)| span).collect())
+    }
+
+    fn next_shifts(&self, id: ScheduleId) -> Vec<String> {
+        let Some(shifts) = self.own_shifts(id) else { return Vec::new() };
+        let mut lines: Vec<_> = shifts.into_iter().map(|span| format!("- {}", self.span(span))).collect();
         if lines.is_empty() {
-            return vec!["You have no shift there in the next four weeks.".to_owned()];
+            return vec!["You have no shifts on this schedule in the next four weeks.".to_owned()];
         }
         lines.truncate(SHIFTS_MAX);
-        lines.insert(0, "Your next shifts there:".to_owned());
+        lines.insert(0, "Your upcoming shifts on this schedule:".to_owned());
         lines
     }
 }

@@ -14,7 +14,10 @@ impl Writer<'_> {
         let report = self.to.recipient.user().and_then(|user| self.state.weekly_reports.get(&user));
         let Some(WeeklyReport { week, incidents, services, people, repeated }) = report.map(|it| &**it)
         else {
-            return NoticeText { headline: "The weekly report is gone".to_owned(), ..NoticeText::default() };
+            return NoticeText {
+                headline: "The weekly report is no longer available".to_owned(),
+                ..NoticeText::default()
+            };
         };
         let services = services.iter().map(|it| {
             let median = |what, time: Option<Duration>| {
@@ -33,13 +36,15 @@ impl Writer<'_> {
             )
         });
         let repeated = repeated.iter().map(|(title, count)| format!("{count} times: {title}"));
-        let mut lines = section("The busiest services, with median times", services);
-        lines.extend(section("Who was interrupted most", people));
-        lines.extend(section("Alerts that came again and again", repeated));
-        lines.push("`pd report` has more. To end this mail: pd subscribe --report --remove".to_owned());
+        let mut lines = section("Busiest services (median times)", services);
+        lines.extend(section("Most interrupted responders", people));
+        lines.extend(section("Recurring alerts", repeated));
+        lines.push(
+            "Run `pd report services --since 7d` for details. To unsubscribe, run: pd subscribe --report --remove".to_owned(),
+        );
         let monday = self.to.zone.civil(week.start).strftime("%-d %B");
         NoticeText {
-            headline: format!("The week of {monday}: {}", counted(*incidents, "incident")),
+            headline: format!("Week of {monday}: {}", counted(*incidents, "incident")),
             lines,
             url: None,
         }

@@ -194,8 +194,13 @@ impl Bench {
         let step = |channel: &Channel| {
             let method = user.contact_method(method_id(*channel)).unwrap();
             let (id, channel) = (method.id, method.channel);
-            let contact =
-                PageContact { id, channel, address: method.address.clone(), secret: method.secret.clone() };
+            let contact = PageContact {
+                id,
+                channel,
+                address: method.address.clone(),
+                secret: method.secret.clone(),
+                country_code: None,
+            };
             PageStep { rule: None, due: START, contact }
         };
         for n in 1..=count {
@@ -314,7 +319,7 @@ async fn the_last_look_finds_what_is_not_needed() {
     let told: Vec<Vec<u64>> = (mail.seen.lock().unwrap().iter())
         .map(|message| message.about().iter().map(|about| about.incident.number.get()).collect())
         .collect();
-    assert_eq!(told, [vec![2, 4, 5]]);
+    assert_eq!(told, [vec![4, 2, 5]], "high urgency first, then the newest");
     let cancelled: Vec<_> = (bench.facts.iter())
         .filter_map(|fact| match fact {
             Fact::NotificationsCancelled { number: Some(number), reason, .. } => {
@@ -376,7 +381,7 @@ async fn a_transport_that_hangs_is_given_up_and_the_fate_is_unknown() {
     let mut bench = Bench::new(&[mail]);
     bench.page(1, &[Channel::Email]);
     let took = bench.drain().await;
-    assert_eq!(bench.reasons(), ["no answer within 6 s"]);
+    assert_eq!(bench.reasons(), ["no response within 6 s"]);
     assert!(took < Duration::from_secs(7), "{took:?}");
     assert!(matches!(bench.facts.last(), Some(Fact::PageSettled { reached: false, unknown: true, .. })));
 }
@@ -386,7 +391,7 @@ async fn a_channel_without_a_provider_fails() {
     let mut bench = Bench::new(&[]);
     bench.page(1, &[Channel::Sms]);
     bench.drain().await;
-    assert_eq!(bench.reasons(), ["no provider for SMS is configured"]);
+    assert_eq!(bench.reasons(), ["no provider is configured for SMS"]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -82,9 +82,9 @@ fn messages_say_how_an_incident_ended() {
     let account = json!("account");
     for (status, expected) in [
         (json!("triggered"), None),
-        (resolved(json!("alerts_resolved")), Some("resolved by its monitoring")),
+        (resolved(json!("alerts_resolved")), Some("resolved by the alert source")),
         (resolved(json!({"merged": {"into": 7}})), Some("merged into #7")),
-        (resolved(json!("heartbeat_returned")), Some("resolved: the heartbeat has returned")),
+        (resolved(json!("heartbeat_returned")), Some("resolved: the heartbeat recovered")),
         // By somebody who was removed since.
         (resolved(json!("requested")), None),
     ] {

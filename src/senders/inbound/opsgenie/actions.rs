@@ -35,8 +35,9 @@ impl Request<'_> {
             ("POST", "notes") => self.required("note").map(|_| ("AddNote", Some(AlertUpdate::Note)))?,
             ("POST", "snooze") => {
                 let until = Timestamp::parse(&self.required("endTime")?);
-                let until = until
-                    .ok_or_else(|| wrong_field("`endTime` must be a time such as 2026-01-05T07:00:00Z"))?;
+                let until = until.ok_or_else(|| {
+                    wrong_field("`endTime` must be a timestamp such as 2026-01-05T07:00:00Z")
+                })?;
                 ("Snooze", Some(AlertUpdate::Snooze(until)))
             }
             ("POST", "assign") => {
@@ -70,7 +71,7 @@ impl Request<'_> {
                 return self.edit(directions).await;
             }
             (method, action) => {
-                return Err(not_found(format!("alerts have no action {method} `{action}` here")));
+                return Err(not_found(format!("unsupported alert action: {method} `{action}`")));
             }
         };
         self.store(name, self.bare_event(action), Directions { update, ..directions }).await
@@ -89,7 +90,7 @@ impl Request<'_> {
         let state = self.inbound.intake().state();
         Some(self.directory(&state).find(items(&self.body[field]), kind).by_policies(&state))
             .filter(|it| *it != Responders::default())
-            .ok_or_else(|| wrong_field(format!("`{field}` names nobody who is known here")))
+            .ok_or_else(|| wrong_field(format!("`{field}` does not match any known responder")))
     }
 
     async fn create(&mut self) -> Answer {

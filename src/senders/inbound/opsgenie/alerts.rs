@@ -115,7 +115,7 @@ impl Request<'_> {
                 })
                 .collect(),
             "attachments" => json!([]),
-            other => return Err(not_found(format!("alerts have no `{other}` here"))),
+            other => return Err(not_found(format!("unsupported alert resource `{other}`"))),
         })
     }
 
@@ -181,7 +181,7 @@ impl Request<'_> {
         }
         if all.len() > TAG_SEARCH_MAX {
             return Err(wrong_field(format!(
-                "tags are searched in at most {TAG_SEARCH_MAX} alerts: add other terms"
+                "tag search is limited to {TAG_SEARCH_MAX} alerts: add other terms to narrow the query"
             )));
         }
         let mut tagged = Vec::new();

@@ -23,7 +23,7 @@ impl Request<'_> {
                     // Opsgenie does not tell the sender either, and a job must not fail over it.
                     None => {
                         let (key, about) = (self.integration.routing_key, format!("ping: {name}"));
-                        intake.accept_ignored(origin.via, key, &about, "no heartbeat has this name").await?
+                        intake.accept_ignored(origin.via, key, &about, "heartbeat not found").await?
                     }
                 }
                 Ok((StatusCode::ACCEPTED, json!({"result": "PONG - Heartbeat received"})))
@@ -38,7 +38,7 @@ impl Request<'_> {
             }
             _ => Err(RejectReason::invalid(
                 StatusCode::FORBIDDEN,
-                "a sender's key cannot configure heartbeats: use `pd heartbeat` or `pd apply`",
+                "an integration key cannot configure heartbeats: use `pd heartbeat` or `pd apply`",
             )),
         }
     }

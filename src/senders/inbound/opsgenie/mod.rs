@@ -103,7 +103,7 @@ async fn serve(
         // Other keys allow sending events, and nothing else.
         if integration.sender() != IntegrationKind::Opsgenie {
             let error =
-                "this key is not for Opsgenie's API: get one with `pd integration add SERVICE opsgenie`";
+                "this is not an Opsgenie API key: create one with `pd integration add SERVICE opsgenie`";
             return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
         }
         let id_key = inbound.intake().state().account.as_ref().map(|it| it.id_key).ok_or_else(behind)?;

@@ -41,7 +41,7 @@ pub(super) fn parse(query: &str) -> Result<Vec<Term>, String> {
             ("" | "message", _) => Some(Term::Text(lower)),
             _ => None,
         };
-        let right = "status, acknowledged, priority, alias, tag, message and words, joined by AND";
+        let right = "status, acknowledged, priority, alias, tag, message or free text, joined by AND";
         terms.push(term.ok_or_else(|| format!("`{}` is not supported in a query: use {right}", &found[0]))?);
     }
     Ok(terms)

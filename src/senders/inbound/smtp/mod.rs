@@ -65,13 +65,13 @@ impl Server {
         let (server, clients) = (Arc::new(self), Clients::default());
         while let Some(accepted) = server.shutdown.run_until_cancelled(listener.accept()).await {
             let Ok((stream, peer)) =
-                accepted.inspect_err(|error| tracing::warn!(%error, "cannot accept a mail connection"))
+                accepted.inspect_err(|error| tracing::warn!(%error, "cannot accept an SMTP connection"))
             else {
                 server.inbound.deps.clock.sleep(ACCEPT_PAUSE).await;
                 continue;
             };
             let Some(connection) = Connection::admit(&clients, peer.ip(), server.connections_max) else {
-                let reason = RejectReason::unavailable(format!("no connection is free for {}", peer.ip()));
+                let reason = RejectReason::unavailable(format!("connection limit reached for {}", peer.ip()));
                 server.inbound.intake().refused(ORIGIN, &reason);
                 // The buffer of a new connection has room, so nothing waits.
                 let _ = stream
@@ -83,7 +83,7 @@ impl Server {
             let server = Arc::clone(&server);
             tokio::spawn(async move {
                 if let Err(error) = session::run(&server, stream, peer.ip()).await {
-                    tracing::debug!(%error, "a mail connection ended");
+                    tracing::debug!(%error, "SMTP connection closed");
                 }
                 drop(connection);
             });

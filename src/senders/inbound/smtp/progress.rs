@@ -45,17 +45,18 @@ impl Progress {
         let step = self.step?;
         let name = match step {
             Step::Connection => "connecting",
-            Step::Greeting => "its greeting",
+            Step::Greeting => "the greeting",
             Step::Tls => "STARTTLS",
             Step::Login => "AUTH",
             Step::Sender => "MAIL",
             Step::Recipient => "RCPT",
             Step::Data => "DATA",
         };
-        let error = self.error.as_ref().map(|reply| format!("; it was told `{reply}`")).unwrap_or_default();
+        let error =
+            self.error.as_ref().map(|reply| format!("; pd responded with `{reply}`")).unwrap_or_default();
         // A client that insists on TLS leaves here without a word.
         let wants_tls = step == Step::Greeting && !has_certificate;
-        let hint = if wants_tls { "; if it needs STARTTLS, set `[smtp] cert`" } else { "" };
+        let hint = if wants_tls { "; if the client requires STARTTLS, set `[smtp] cert`" } else { "" };
         Some(format!("after {name}, {end}{error}{hint}"))
     }
 }

@@ -60,10 +60,13 @@ pub(super) async fn run(server: &Server, stream: TcpStream, client: IpAddr) -> i
         progress: Progress::default(),
     };
     let served = session.serve().await;
-    let end = served.as_ref().map_or_else(ToString::to_string, |_| "it quit".to_owned());
+    let end = served.as_ref().map_or_else(ToString::to_string, |_| "the client quit".to_owned());
     if let Some(story) = session.progress.unreported(&end, server.tls.is_some()) {
         let origin = Origin { key: session.recipients.iter().find_map(Recipient::key), ..ORIGIN };
-        server.inbound.intake().refused(origin, &bad_request(format!("{client} sent no mail: {story}")));
+        server
+            .inbound
+            .intake()
+            .refused(origin, &bad_request(format!("{client} did not send an email: {story}")));
     }
     let last = served.unwrap_or_else(|error| format!("421 4.4.2 {}", printable(&error.to_string())));
     session.say(&last).await?;
@@ -101,7 +104,9 @@ impl Session<'_> {
                 }
                 Ok(Request::Rset) => self.reset(OK),
                 Ok(Request::Noop { .. }) => OK.to_owned(),
-                Ok(Request::Vrfy { .. }) => "252 2.5.2 send a mail to find out".to_owned(),
+                Ok(Request::Vrfy { .. }) => {
+                    "252 2.5.2 cannot verify the address; try sending a message".to_owned()
+                }
                 Ok(Request::Quit) => return Ok("221 2.0.0 bye".to_owned()),
                 Ok(Request::StartTls) if self.tls.is_some() => {
                     self.start_tls().await?;
@@ -123,9 +128,8 @@ impl Session<'_> {
                 Ok(Request::Data) => match self.data().await? {
                     Some(reply) => self.reset(&reply),
                     None => {
-                        return Ok(
-                            self.refusal(&bad_request("a dot between bare CR or LF: end lines with CR LF"))
-                        );
+                        return Ok(self
+                            .refusal(&bad_request("bare CR or LF around a dot: lines must end with CRLF")));
                     }
                 },
                 Ok(Request::Auth { mechanism, initial_response }) => {
@@ -138,7 +142,7 @@ impl Session<'_> {
             self.progress.note_reply(&reply);
             self.say(&reply).await?;
         }
-        Err(io::Error::other("too many commands without a mail"))
+        Err(io::Error::other("too many commands without a message"))
     }
 
     fn extensions(&mut self) -> String {
@@ -155,13 +159,13 @@ impl Session<'_> {
             AUTH_PLAIN => &["334 "],
             // `Username:` and `Password:`
             AUTH_LOGIN => &["334 VXNlcm5hbWU6", "334 UGFzc3dvcmQ6"],
-            _ => return Ok("504 5.5.4 log in with PLAIN or LOGIN, or not at all"),
+            _ => return Ok("504 5.5.4 use AUTH PLAIN or LOGIN, or skip authentication"),
         };
         self.progress.reach(Step::Login);
         for prompt in prompts.iter().skip(usize::from(has_first_answer)) {
             self.say(prompt).await?;
             if self.line().await?.trim_ascii() == b"*" {
-                return Ok("501 5.7.0 the login was cancelled");
+                return Ok("501 5.7.0 authentication canceled");
             }
         }
         Ok("235 2.7.0 ok")
@@ -176,17 +180,17 @@ impl Session<'_> {
         )
         .await;
         if line.starts_with(TLS_HELLO) {
-            return Err(io::Error::other("it began with TLS: choose STARTTLS in the sender"));
+            return Err(io::Error::other("the client used implicit TLS: configure it to use STARTTLS"));
         }
         if read? == 0 {
             return Err(hung_up());
         }
         if !line.ends_with(b"\n") {
-            return Err(io::Error::other("the line is too long, or has no end"));
+            return Err(io::Error::other("the line is too long or unterminated"));
         }
         // Otherwise a web page could let a browser post commands.
         if line.trim_ascii_end().ends_with(b" HTTP/1.1") {
-            return Err(io::Error::other("this port takes SMTP, not HTTP"));
+            return Err(io::Error::other("this port speaks SMTP, not HTTP"));
         }
         Ok(line)
     }
@@ -226,7 +230,7 @@ impl Session<'_> {
 
     async fn recipient(&mut self, address: &str) -> String {
         if self.from.is_none() {
-            return "503 5.5.1 MAIL comes first".to_owned();
+            return "503 5.5.1 send MAIL first".to_owned();
         }
         if self.recipients.len() == RECIPIENTS_MAX {
             return "452 4.5.3 too many recipients".to_owned();
@@ -276,7 +280,7 @@ impl Session<'_> {
     }
 
     fn too_large(&mut self) -> String {
-        let error = format!("a mail may have {} bytes at most", self.server.mail_bytes_max);
+        let error = format!("the message exceeds the limit of {} bytes", self.server.mail_bytes_max);
         self.refusal(&RejectReason::invalid(StatusCode::PAYLOAD_TOO_LARGE, error))
     }
 
@@ -295,7 +299,7 @@ impl Session<'_> {
 }
 
 fn hung_up() -> io::Error {
-    io::Error::other("it closed the connection")
+    io::Error::other("the client closed the connection")
 }
 
 /// What one line of a reply can hold.

@@ -34,7 +34,7 @@ pub(super) async fn check(found: &mut StoreChecks, database: &Database) {
     let slowest = times.last().copied().unwrap_or_default();
     let verdict = if median > SLOW_APPEND { CheckStatus::Warning } else { CheckStatus::Ok };
     let result = format!(
-        "a conditional append from here takes {} ms, the slowest of {} took {} ms",
+        "median conditional append latency is {} ms; the slowest of {} took {} ms",
         ms(median),
         times.len(),
         ms(slowest)
@@ -68,7 +68,7 @@ async fn measure(journal: &dyn JournalStore) -> Result<Vec<Duration>, pd_store::
             let answer = journal.append(&log, Seq(slot), entry).await?;
             if answer != AppendResult::Appended {
                 return Err(pd_store::journal::Error::Invalid(format!(
-                    "{log}: an append was answered {answer:?}"
+                    "{log}: unexpected append result {answer:?}"
                 )));
             }
             times.push(clock.monotonic().saturating_sub(began));

@@ -54,14 +54,14 @@ fn nodes(found: &mut StoreChecks, examined: &Examined) {
     let versions: BTreeSet<&str> = said.map(|said| said.version.as_str()).collect();
     if versions.len() > 1 {
         let versions: Vec<&str> = versions.into_iter().collect();
-        let result = format!("the nodes have different releases: {}", versions.join(", "));
+        let result = format!("the nodes run different versions: {}", versions.join(", "));
         found.add("versions", CheckStatus::Warning, result, json!({ "versions": versions }));
     }
 }
 
 fn node_result(node: &Node, risk: Option<String>) -> (CheckStatus, String) {
     let place = format!("{} in {}", node.address, node.datacenter);
-    let Some(said) = &node.info else { return (CheckStatus::Warning, format!("{place}: does not answer")) };
+    let Some(said) = &node.info else { return (CheckStatus::Warning, format!("{place}: not responding")) };
     if let Some(risk) = risk {
         return (CheckStatus::Bad, format!("{place}: {risk}"));
     }
@@ -86,10 +86,10 @@ fn schema(found: &mut StoreChecks, examined: &Examined) {
     match &examined.schema {
         Some(error) => found.add("schema", CheckStatus::Bad, error.to_string(), json!({})),
         None if examined.report.schema_agrees => {
-            found.add("schema", CheckStatus::Ok, "all nodes that answer agree", json!({ "agrees": true }));
+            found.add("schema", CheckStatus::Ok, "all responding nodes agree", json!({ "agrees": true }));
         }
         None => {
-            let result = "the nodes disagree: `nodetool describecluster` shows which differ";
+            let result = "schema disagreement: run `nodetool describecluster` to see which nodes differ";
             found.add("schema", CheckStatus::Bad, result, json!({ "agrees": false }));
         }
     }
@@ -99,7 +99,7 @@ fn schema(found: &mut StoreChecks, examined: &Examined) {
 fn authentication(examined: &Examined) -> (CheckStatus, String) {
     let wanted = examined.report.replication.as_ref().unwrap_or(&examined.default_replication);
     if examined.report.nodes.len() == 1 {
-        return (CheckStatus::Ok, "the only node holds the roles".to_owned());
+        return (CheckStatus::Ok, "single node, so `system_auth` needs no replication".to_owned());
     }
     let is_replicated = examined.auth_replication.as_ref().is_some_and(|auth| {
         wanted.0.iter().all(|(datacenter, replicas)| auth.0.get(datacenter) >= Some(replicas))
@@ -136,7 +136,7 @@ fn replication(found: &mut StoreChecks, examined: &Examined, keyspace: &str) {
     let report = &examined.report;
     let (Some(replication), Some(margin)) = (&report.replication, report.margin()) else {
         let advice = match examined.schema {
-            Some(_) => "`pd store init` creates such a keyspace".to_owned(),
+            Some(_) => "`pd store init` creates a suitable keyspace".to_owned(),
             None => examined.default_replication.alter_advice(keyspace),
         };
         let result = format!("expected NetworkTopologyStrategy: {advice}");
@@ -145,7 +145,7 @@ fn replication(found: &mut StoreChecks, examined: &Examined, keyspace: &str) {
     let (total, quorum) = (replication.total(), replication.quorum());
     let details = json!({ "replicas": replication.0, "quorum": quorum });
     let (verdict, more) = match total {
-        0..3 => (CheckStatus::Warning, ": with fewer than three, no node may be lost"),
+        0..3 => (CheckStatus::Warning, "; with fewer than three replicas, any node failure loses quorum"),
         _ => (CheckStatus::Ok, ""),
     };
     found.add(
@@ -155,10 +155,10 @@ fn replication(found: &mut StoreChecks, examined: &Examined, keyspace: &str) {
         details,
     );
     let (verdict, result) = match margin {
-        ..0 => (CheckStatus::Bad, format!("{} missing for a quorum: the store is unavailable", -margin)),
-        0 => (CheckStatus::Warning, "no more nodes may be lost".to_owned()),
-        1 => (CheckStatus::Ok, "1 more node may be lost, whichever it is".to_owned()),
-        _ => (CheckStatus::Ok, format!("{margin} more nodes may be lost, whichever they are")),
+        ..0 => (CheckStatus::Bad, format!("{} short of quorum: the store is unavailable", -margin)),
+        0 => (CheckStatus::Warning, "one more node failure loses quorum".to_owned()),
+        1 => (CheckStatus::Ok, "can tolerate 1 more node failure".to_owned()),
+        _ => (CheckStatus::Ok, format!("can tolerate {margin} more node failures")),
     };
     found.add("margin", verdict, result, json!({ "margin": margin }));
 }
@@ -167,7 +167,7 @@ fn clocks(found: &mut StoreChecks, report: &Report) {
     let (Some(skew), Some(ahead)) = (report.skew_ms(), report.ahead_ms()) else { return };
     let result = format!("the nodes' clocks are within {skew} ms of each other");
     found.add("skew", clock_verdict(skew), result, json!({ "skew_ms": skew }));
-    let result = format!("the median of the nodes' clocks is {}", describe_offset(ahead));
+    let result = format!("the median node clock is {}", describe_offset(ahead));
     found.add("clock", clock_verdict(ahead), result, json!({ "ahead_ms": ahead }));
 }
 

@@ -16,7 +16,7 @@ const LOW_SPACE: u64 = 1 << 30;
 
 pub(super) fn check(found: &mut StoreChecks, path: &Path) {
     if !path.exists() {
-        let result = "does not exist: `pd serve` creates it";
+        let result = "does not exist yet: `pd serve` will create it";
         return found.add("file", CheckStatus::Warning, result, json!({ "bytes": null }));
     }
     let examined = match examine(path) {
@@ -51,8 +51,10 @@ pub(super) fn check_format(found: &mut StoreChecks, path: &Path) {
     });
     match read.map(format::of) {
         Ok(used) if used < format::NEWEST => {
-            let result =
-                format!("format {used}; the server upgrades it to format {} when it starts", format::NEWEST);
+            let result = format!(
+                "storage format {used}; the server will upgrade it to format {} at startup",
+                format::NEWEST
+            );
             found.add("format", CheckStatus::Ok, result, json!({ "format": used }));
         }
         Ok(used) => found.add("format", CheckStatus::Ok, format!("format {used}"), json!({ "format": used })),

@@ -76,7 +76,7 @@ pub fn key_check(of: &super::Installation) -> Option<Check> {
         return None;
     }
     let (verdict, result) = match super::check_key(of, &file) {
-        Ok(()) => (CheckStatus::Ok, format!("{} fits this installation", file.display())),
+        Ok(()) => (CheckStatus::Ok, format!("{} matches this installation", file.display())),
         Err(error @ Error::WrongKey(_)) => {
             (CheckStatus::Bad, format!("{error}; {}", error.hint().unwrap_or_default()))
         }

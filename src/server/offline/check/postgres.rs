@@ -40,15 +40,15 @@ pub(super) async fn check(found: &mut StoreChecks, url: &PostgresUrl, settings: 
     });
     found.add("replication", verdict, result, details);
     if declared == Replication::Standby && verdict == CheckStatus::Ok && report.standbys.len() < 2 {
-        let result =
-            "with one standby, commits stop when that is away, until somebody lets the primary go on alone";
+        let result = "with only one standby, commits block while it is down, until you disable synchronous \
+            replication on the primary";
         found.add("margin", CheckStatus::Warning, result, json!({}));
     }
     if settings.tls_verify == TlsVerify::None {
         found.add(
             "tls",
             CheckStatus::Warning,
-            "tls_verify = \"none\": the database's identity is not checked",
+            "tls_verify = \"none\": the database's certificate is not verified",
             json!({}),
         );
     }
@@ -90,7 +90,7 @@ fn hosts(found: &mut StoreChecks, hosts: &[HostState]) {
     }
     if primaries.len() > 1 {
         let result = format!(
-            "{} each answer as a primary: unless they lead to the same server, stop the deposed one",
+            "{} each claim to be the primary: unless they are the same server, stop the old primary",
             primaries.join(" and ")
         );
         found.add("primaries", CheckStatus::Warning, result, json!({}));

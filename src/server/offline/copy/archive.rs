@@ -27,7 +27,8 @@ impl Migration<'_> {
         let (Some(source), Some(target)) = (&self.from.archive, &self.to.archive) else { return Ok(()) };
         let (rows, there) = (self.rows(source.as_ref()).await?, self.rows(target.as_ref()).await?);
         if let Some(other) = there.iter().find(|row| !contains_row(&rows, row)) {
-            let (what, reason) = (format!("incident {}", other.number), "it differs from that of the source");
+            let (what, reason) =
+                (format!("incident {}", other.number), "the destination differs from the source");
             let store = self.to.names.last().cloned().unwrap_or_default();
             return Err(Error::ContentDiffers { store, what, reason: reason.to_owned() });
         }
@@ -79,7 +80,7 @@ impl Migration<'_> {
 
     async fn document(&self, archive: &dyn Archive, number: IncidentNumber) -> Result<ClosedIncident, Error> {
         let found = self.retry(|| archive.get(number)).await?;
-        let missing = || journal::Error::Damaged(format!("the archived incident {number} is missing"));
+        let missing = || journal::Error::Damaged(format!("archived incident {number} is missing"));
         Ok(found.ok_or_else(missing)?)
     }
 

@@ -17,7 +17,7 @@ impl Migration<'_> {
         let logs = self.from.journal_names().await?;
         for there in self.to.journal_names().await? {
             if !logs.contains(&there) {
-                return Err(self.content_differs(&there, "the source has no such journal"));
+                return Err(self.content_differs(&there, "the journal does not exist in the source"));
             }
         }
         let copying = stream::iter(&logs).map(|log| self.copy_journal(log, meter));
@@ -33,7 +33,7 @@ impl Migration<'_> {
         if extent.closed {
             let tail = self.retry(|| target.journal().close(log)).await?;
             if tail != extent.next {
-                return Err(self.content_differs(log, "it continues after the end of its source"));
+                return Err(self.content_differs(log, "the destination has more entries than the source"));
             }
         }
         Ok(())
@@ -49,7 +49,10 @@ impl Migration<'_> {
         }
         Err(self.content_differs(
             log,
-            &format!("it starts at {}, and its source at {}", there.first, extent.first),
+            &format!(
+                "the destination starts at entry {}, but the source starts at entry {}",
+                there.first, extent.first
+            ),
         ))
     }
 
@@ -64,9 +67,7 @@ impl Migration<'_> {
             let theirs = self.retry(|| source.journal().entry(log, last)).await?;
             let ours = self.retry(|| target.journal().entry(log, last)).await?;
             if theirs.is_none() || theirs != ours {
-                return Err(
-                    self.content_differs(log, &format!("entry {last} differs from that of its source"))
-                );
+                return Err(self.content_differs(log, &format!("entry {last} differs from the source")));
             }
             meter.add(usize::try_from(at.0 - there.first.0).unwrap_or(usize::MAX));
         }
@@ -98,8 +99,8 @@ impl Migration<'_> {
             let (slot, answer) = appended?;
             let reason = match answer {
                 AppendResult::Appended => continue,
-                AppendResult::Taken(_) => format!("entry {slot} differs from that of its source"),
-                AppendResult::Sealed => format!("it is closed before {slot}"),
+                AppendResult::Taken(_) => format!("entry {slot} differs from the source"),
+                AppendResult::Sealed => format!("the destination journal was closed before entry {slot}"),
             };
             return Err(self.content_differs(log, &reason));
         }
@@ -115,7 +116,7 @@ impl Migration<'_> {
             for part in 0..snapshot.parts {
                 let bytes = self.retry(|| source.snapshot_part(log, snapshot.at, part)).await?;
                 let bytes = bytes.ok_or_else(|| {
-                    let reason = format!("part {part} of the snapshot {} of {log} is missing", snapshot.at);
+                    let reason = format!("part {part} of snapshot {} of {log} is missing", snapshot.at);
                     pd_store::journal::Error::Damaged(reason)
                 })?;
                 self.retry(|| target.put_snapshot_part(log, snapshot.at, part, bytes.clone())).await?;

@@ -74,6 +74,12 @@ pub type ProgressCallback<'a> = &'a (dyn Fn(Progress) + Send + Sync);
 /// Unless the source was already moved, it is unchanged, and the same call continues where this one stopped.
 pub fn copy<'a>(of: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Work<'a, MoveSummary> {
     Box::pin(async move {
+        // Replay settles unconfirmed writes against the old store, so it should finish first.
+        if !of.force
+            && let events @ 1.. = super::buffered_events(&of.data)?
+        {
+            return Err(Error::UndrainedBuffer { server: "this server".to_owned(), events });
+        }
         let from = OpenStores::open(&of.from, &of.data, Missing::Refuse, Purpose::Serving).await?;
         let to = OpenStores::open(&of.to, &of.data, Missing::Create, Purpose::Serving).await?;
         if !of.force {

@@ -26,7 +26,7 @@ impl Migration<'_> {
         let (source, target) = (self.from.journal_names().await?, self.to.journal_names().await?);
         let (theirs, ours): (BTreeSet<_>, BTreeSet<_>) = (source.iter().collect(), target.iter().collect());
         if let Some(log) = theirs.symmetric_difference(&ours).next() {
-            return Err(differs(format!("journal {log} is on one side only")));
+            return Err(differs(format!("journal {log} exists in only one of the stores")));
         }
         let verifying = stream::iter(&source).map(|log| async move {
             let (theirs, ours) = (self.from.of(log).journal(), self.to.of(log).journal());
@@ -55,7 +55,7 @@ impl Migration<'_> {
             let (theirs, ours) = (self.entries(source, log, at).await?, self.entries(target, log, at).await?);
             let both = theirs.len().min(ours.len());
             if both == 0 {
-                return Err(differs(format!("entry {at} of {log} is on one side only")));
+                return Err(differs(format!("entry {at} of {log} exists in only one of the stores")));
             }
             if let Some(n) = theirs.iter().zip(&ours).position(|(theirs, ours)| theirs != ours) {
                 return Err(differs(format!("entry {} of {log}", at.0 + n as u64)));
@@ -89,7 +89,7 @@ impl Migration<'_> {
             for part in 0..snapshot.parts {
                 let theirs = self.retry(|| source.snapshot_part(log, snapshot.at, part)).await?;
                 if theirs != self.retry(|| target.snapshot_part(log, snapshot.at, part)).await? {
-                    return Err(differs(format!("part {part} of the snapshot {} of {log}", snapshot.at)));
+                    return Err(differs(format!("part {part} of snapshot {} of {log}", snapshot.at)));
                 }
             }
         }
@@ -107,7 +107,7 @@ impl Migration<'_> {
             let theirs = self.documents(source.as_ref(), some).await?;
             let ours = self.documents(target.as_ref(), some).await?;
             if let Some((other, _)) = theirs.iter().zip(&ours).find(|(theirs, ours)| theirs != ours) {
-                return Err(differs(format!("the archived incident {}", other.incident.number)));
+                return Err(differs(format!("archived incident {}", other.incident.number)));
             }
             self.verify_events(theirs.iter().flat_map(|closed| closed.incident.events()).collect()).await?;
             meter.add(some.len());
@@ -124,7 +124,7 @@ impl Migration<'_> {
             if let Some((at, _)) =
                 theirs.iter().zip(&ours).enumerate().find(|(_, (theirs, ours))| theirs != ours)
             {
-                return Err(differs(format!("the event {}", some[at])));
+                return Err(differs(format!("event {}", some[at])));
             }
         }
         Ok(())

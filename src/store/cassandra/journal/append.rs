@@ -39,7 +39,7 @@ impl CassandraJournalStore {
             }
             None if row.get("sealed").is_some() => Ok(AppendResult::Sealed),
             None => {
-                Err(Failure::unreadable(format!("{log}: slot {at} refuses an entry and is empty")).into())
+                Err(Failure::unreadable(format!("{log}: slot {at} is empty but rejected a write")).into())
             }
         }
     }

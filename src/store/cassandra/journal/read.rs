@@ -84,7 +84,7 @@ impl CassandraJournalStore {
     async fn first_remaining(&self, log: &JournalName, at: u64) -> Result<Seq, Error> {
         self.extents.truncated(log, (at / SEGMENT_SLOTS + 1) * SEGMENT_SLOTS);
         let row = self.registry_row(log).await?;
-        let row = row.ok_or_else(|| Failure::unreadable(format!("{log} is truncated and not registered")))?;
+        let row = row.ok_or_else(|| Failure::unreadable(format!("{log} is truncated but not registered")))?;
         Ok(Seq(self.first(log, &row).await?))
     }
 
@@ -131,7 +131,7 @@ impl Run {
         let here = segment * SEGMENT_SLOTS + u64::try_from(slot).unwrap_or_default();
         let columns = id.zip(writer).zip(at).zip(format).zip(size).zip(total).zip(body);
         let Some(((((((id, writer), at), format), size), total), body)) = columns else {
-            return Err(Failure::unreadable(format!("the entry {here} lacks some of its columns")));
+            return Err(Failure::unreadable(format!("entry {here} is missing columns")));
         };
         if here != self.at {
             return Ok(ControlFlow::Break(Stop::Open));

@@ -46,7 +46,7 @@ impl SegmentEnd {
             Some(1) => Ok(Self::Closed),
             Some(2) => Ok(Self::Truncated),
             Some(3) => Ok(Self::Dropped { tail: at.unwrap_or_default().cast_unsigned() }),
-            other => Err(Failure::unreadable(format!("a segment with the unknown end {other:?}"))),
+            other => Err(Failure::unreadable(format!("unknown segment end marker {other:?}"))),
         }
     }
 
@@ -188,7 +188,7 @@ impl CassandraJournalStore {
         let Some(refused) = answer.refused()? else { return Ok(None) };
         let sealed = refused.get("sealed").and_then(CqlValue::as_text);
         Ok(Some(
-            sealed.cloned().ok_or_else(|| Failure::unreadable("a seal refused by a segment without one"))?,
+            sealed.cloned().ok_or_else(|| Failure::unreadable("failed to seal an open journal segment"))?,
         ))
     }
 }

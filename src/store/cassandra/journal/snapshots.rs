@@ -185,5 +185,5 @@ impl CassandraJournalStore {
 }
 
 fn missing(log: &JournalName, at: Seq, part: u32) -> Error {
-    Error::Invalid(format!("part {part} of the snapshot {at} of {log} is missing"))
+    Error::Invalid(format!("part {part} of snapshot {at} of {log} is missing"))
 }

@@ -60,13 +60,13 @@ impl CassandraJournalStore {
         }
         check_start(log, extent, first)?;
         if self.register(log).await?.is_some() {
-            return Err(Error::Invalid(format!("{log} was dropped: it cannot begin again")));
+            return Err(Error::Invalid(format!("{log} was dropped and cannot be reused")));
         }
         let marking = stream::iter(extent.first.segment()..first.segment()).map(|segment| async move {
             let sealed = self.seal(log, segment, None, SegmentEnd::Truncated).await?;
             match sealed.is_none_or(|sealed| sealed == TRUNCATED) {
                 true => Ok(()),
-                false => Err(Error::Invalid(format!("{log} is closed: it cannot begin at {first}"))),
+                false => Err(Error::Invalid(format!("{log} is closed and cannot start at {first}"))),
             }
         });
         marking.buffer_unordered(AT_ONCE).try_collect::<Vec<()>>().await?;

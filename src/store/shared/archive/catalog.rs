@@ -120,7 +120,7 @@ impl Catalog {
     pub(super) fn apply(&mut self, id: Uuid, body: &[u8]) -> Result<(), Error> {
         let seq = self.next;
         let change: Change = serde_json::from_slice(body)
-            .map_err(|error| Error::Damaged(format!("the entry {seq} of the archive's index: {error}")))?;
+            .map_err(|error| Error::Damaged(format!("archive index entry {seq}: {error}")))?;
         for facets in change.kept {
             if self.is_newer(&facets) {
                 self.remove(facets.number);

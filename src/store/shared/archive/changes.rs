@@ -89,7 +89,7 @@ impl SharedArchive {
             drop(latest);
             clock.sleep(self.ids.jitter(PAUSE)).await;
         }
-        let reason = "too many concurrent writes to the archive's index";
+        let reason = "too many concurrent writes to the archive index";
         Err(Error::unavailable(reason, FailureKind::NotDone))
     }
 

@@ -81,7 +81,7 @@ impl SharedArchive {
         let Some((_, id)) = self.newest_catalog().await?.document(number) else { return Ok(None) };
         match self.tables.document((id, number)).await? {
             Some(found) => Ok(Some(found)),
-            None => Err(Error::Damaged(format!("the document of the archived incident {number} is missing"))),
+            None => Err(Error::Damaged(format!("the document for archived incident {number} is missing"))),
         }
     }
 
@@ -105,5 +105,5 @@ pub(crate) fn pack_document(closed: &ClosedIncident) -> Result<Vec<u8>, Error> {
 pub(crate) fn unpack_document(number: IncidentNumber, packed: &[u8]) -> Result<ClosedIncident, Error> {
     let body = unpack(packed, DOCUMENT_MAX).map_err(Error::Damaged)?;
     serde_json::from_slice(&body)
-        .map_err(|error| Error::Damaged(format!("the archived incident {number}: {error}")))
+        .map_err(|error| Error::Damaged(format!("archived incident {number}: {error}")))
 }

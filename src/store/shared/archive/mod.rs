@@ -99,6 +99,13 @@ impl Archive for SharedArchive {
         Box::pin(self.get_incident(number))
     }
 
+    fn get_latest(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        Box::pin(async move {
+            self.newest_catalog().await?;
+            self.get_incident(number).await
+        })
+    }
+
     fn by_key<'a>(
         &'a self,
         key: &'a DedupKey,

@@ -11,18 +11,18 @@ use crate::journal::{Error, FailureKind};
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    #[error("another process uses it (it holds `{0}`): stop that one first")]
+    #[error("another process holds the lock `{0}`: stop that process first")]
     InUse(PathBuf),
     /// The lock file beside it cannot be created.
     #[error("cannot lock `{path}`")]
     Lock { path: PathBuf, source: io::Error },
     /// A later release has changed the tables.
-    #[error("it was written by a newer version: use that one, or restore a backup")]
+    #[error("the archive was written by a newer release of pd: upgrade, or restore a backup")]
     Newer,
     #[error("cannot open the file")]
     Store(#[from] rusqlite::Error),
     /// The log that the last process has left cannot be made durable.
-    #[error("cannot sync its log")]
+    #[error("cannot sync the write-ahead log")]
     Log(#[source] io::Error),
     #[error("cannot migrate the tables")]
     Migration(#[source] rusqlite_migration::Error),
@@ -60,11 +60,11 @@ pub(super) fn from_sqlite(error: &rusqlite::Error, outcome: FailureKind) -> Erro
 }
 
 pub(super) fn ended() -> Error {
-    Error::unavailable("the archive's thread has ended", FailureKind::Unknown)
+    Error::unavailable("the archive thread has exited", FailureKind::Unknown)
 }
 
 pub(super) fn too_slow(limit: Duration) -> Error {
-    Error::unavailable(format!("no answer within {} s", limit.as_secs()), FailureKind::Unknown)
+    Error::unavailable(format!("no response within {} s", limit.as_secs()), FailureKind::Unknown)
 }
 
 #[cfg(test)]

@@ -140,7 +140,7 @@ impl Drop for SqliteArchive {
         self.senders = None;
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
-                tracing::error!("a thread of the archive had panicked");
+                tracing::error!("an archive thread panicked");
             }
         }
     }
@@ -163,9 +163,7 @@ impl Archive for SqliteArchive {
                 return Ok(None);
             };
             let document = serde_json::from_slice(&body);
-            document
-                .map(Some)
-                .map_err(|error| Error::Damaged(format!("the archived incident {number}: {error}")))
+            document.map(Some).map_err(|error| Error::Damaged(format!("archived incident {number}: {error}")))
         })
     }
 
@@ -248,9 +246,9 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
 /// Copies the archive in the file `from`, which may be in use, as of one moment, into the new file `to`, synced. Blocks.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
     if to.exists() {
-        return Err(Error::Invalid(format!("`{}` exists already", to.display())));
+        return Err(Error::Invalid(format!("`{}` already exists", to.display())));
     }
-    let text = to.to_str().ok_or_else(|| Error::Invalid(format!("`{}` is not UTF-8", to.display())))?;
+    let text = to.to_str().ok_or_else(|| Error::Invalid(format!("`{}` is not valid UTF-8", to.display())))?;
     let done = schema::open_reader(from).and_then(|connection| {
         connection.pragma_update(None, "query_only", false)?;
         connection.execute("VACUUM INTO ?1", [text])

@@ -46,7 +46,7 @@ fn urgency(text: &str) -> Result<Urgency, rusqlite::Error> {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("`{0}` is not an urgency")]
+#[error("invalid urgency `{0}`")]
 struct UnknownUrgency(String);
 
 pub(super) fn document(

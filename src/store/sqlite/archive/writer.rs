@@ -107,7 +107,7 @@ impl Writer {
                     return Err(Error::NoSpace { reason: reason.to_owned() });
                 }
                 if at_commit && !nothing_written(&error) {
-                    let reason = format!("a commit failed and the archive must be opened again: {error}");
+                    let reason = format!("a commit failed and the archive must be reopened: {error}");
                     (self.on_fatal)(&reason);
                     let broken = |kind| Error::unavailable(&reason, kind);
                     self.broken = Some(broken(FailureKind::NotDone));

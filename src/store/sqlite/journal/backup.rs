@@ -19,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    #[error("{0} exists: choose another name")]
+    #[error("{0} already exists: choose another name")]
     Exists(PathBuf),
     #[error("cannot write {path}: {source}")]
     Io { path: PathBuf, source: io::Error },

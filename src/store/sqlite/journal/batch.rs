@@ -86,7 +86,7 @@ impl Batch<'_> {
         }
         check_start(name, extent, first)?;
         if first.0 >= tables::SLOTS_MAX {
-            return Err(Error::Invalid(format!("{name} cannot begin at {first}")).into());
+            return Err(Error::Invalid(format!("{name} cannot start at {first}")).into());
         }
         let mut log = self.open(name)?;
         (log.extent.first, log.extent.next) = (first, first);

@@ -62,7 +62,7 @@ pub(super) fn run(conn: &Connection, woken: &Receiver<()>, writer: &mpsc::WeakSe
     while woken.recv().is_ok() {
         if let Err(error) = bulk(conn) {
             // Nothing is lost: the log is still there, and the next round tries again.
-            tracing::warn!(%error, "cannot write the log back");
+            tracing::warn!(%error, "WAL checkpoint failed");
             continue;
         }
         let Some(writer) = writer.upgrade() else { return };
@@ -70,7 +70,7 @@ pub(super) fn run(conn: &Connection, woken: &Receiver<()>, writer: &mpsc::WeakSe
         if writer.blocking_send(Op::FinishCheckpoint(reply)).is_ok()
             && let Ok(Err(error)) = settled.blocking_recv()
         {
-            tracing::warn!(%error, "cannot write the end of the log back");
+            tracing::warn!(%error, "failed to checkpoint the remaining WAL frames");
         }
     }
 }

@@ -18,10 +18,10 @@ pub enum OpenError {
         pid: Option<u32>,
     },
     /// The file belongs to another program.
-    #[error("{path} is a database of another program: use another path")]
+    #[error("{path} is not a pd database: use another path")]
     Foreign { path: PathBuf },
     /// A later release wrote it.
-    #[error("{path} was written by a later release: install that one or restore a backup")]
+    #[error("{path} was written by a newer release of pd: upgrade, or restore a backup")]
     Newer { path: PathBuf },
     /// The file's contents contradict each other.
     #[error("{path} is damaged: {reason}; restore a backup")]

@@ -254,7 +254,7 @@ impl Drop for SqliteStore {
         self.queues = None;
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
-                tracing::error!("a thread of the store has panicked");
+                tracing::error!("a store thread panicked");
             }
         }
     }

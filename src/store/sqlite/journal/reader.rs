@@ -28,7 +28,7 @@ pub(super) fn run_of(
 
 /// The error of a run without an entry where there must be one.
 pub(super) fn missing(log: &JournalName, at: Seq) -> Error {
-    Error::Damaged(format!("slot {at} of journal {log} was written and is missing"))
+    Error::Damaged(format!("slot {at} of journal {log} was written but is missing"))
 }
 
 #[cfg(test)]

@@ -62,7 +62,7 @@ pub(super) fn load_journals(conn: &Connection) -> Result<Result<JournalStates, S
         let (id, first, tail) = (row.get(0)?, seq(row.get(2)?), row.get::<_, Option<i64>>(3)?.map(seq));
         let name: String = row.get(1)?;
         let Ok(name) = name.parse::<JournalName>() else {
-            return Ok(Err(format!("a journal is named {name}")));
+            return Ok(Err(format!("invalid journal name {name}")));
         };
         let (held, last, bytes) = held(conn, id, first)?;
         let next = last.map_or(first, Seq::next);

@@ -68,7 +68,7 @@ impl Writer {
 
     fn wake_checkpointer(&self) {
         if self.checkpoint.try_send(()).is_err() {
-            tracing::debug!("the checkpointer is behind: it was woken already");
+            tracing::debug!("the checkpointer is behind and already has a pending wakeup");
         }
     }
 
@@ -100,7 +100,7 @@ impl Writer {
         let outcome = self.transact(writes, &mut answers).or_else(|error| self.roll_back(&error));
         let took = self.clock.monotonic().saturating_sub(started);
         if took > SLOW_COMMIT {
-            tracing::warn!(took_ms = took.as_millis(), "a commit was slow: the disk may be overloaded");
+            tracing::warn!(took_ms = took.as_millis(), "slow commit; the disk may be overloaded");
         }
         let (committed, fatal) = match outcome {
             Ok(()) => (Ok(()), Ok(())),
@@ -149,10 +149,10 @@ impl Writer {
         if !self.conn.is_autocommit()
             && let Err(again) = self.conn.execute_batch("ROLLBACK")
         {
-            return Err(CommitFailure::Fatal(format!("{error}; and rolling back: {again}")));
+            return Err(CommitFailure::Fatal(format!("{error}; rollback also failed: {again}")));
         }
         if let CommitFailure::Transient(error) = &failure {
-            tracing::warn!(%error, "a commit failed; nothing of it was written");
+            tracing::warn!(%error, "a commit failed and was rolled back");
         }
         Err(failure)
     }
@@ -170,10 +170,7 @@ impl Writer {
     }
 
     fn end(self, reason: &str) {
-        tracing::error!(
-            reason,
-            "a commit failed and the state of the disk is unknown: this process must end"
-        );
+        tracing::error!(reason, "a commit failed and left the disk in an unknown state; exiting");
         (self.on_fatal)(reason);
     }
 }

@@ -19,9 +19,9 @@ pub(super) fn is_silent(peer: &ProcessReport, status: &Status) -> bool {
 /// How many more nodes may fail, in words.
 pub(super) fn margin(margin: i64) -> String {
     match margin {
-        ..0 => format!("{} missing for a quorum", margin.unsigned_abs()),
-        0 => "none more may be lost".to_owned(),
-        _ => format!("{margin} more may be lost"),
+        ..0 => format!("{} short of quorum", margin.unsigned_abs()),
+        0 => "one more node failure loses quorum".to_owned(),
+        _ => format!("can lose {margin} more"),
     }
 }
 
@@ -31,7 +31,11 @@ pub(super) fn of(status: &Status) -> Vec<Problem> {
     for peer in &status.processes {
         let node = &peer.process.node;
         if is_silent(peer, status) {
-            add(&mut all, true, format!("{node} is silent: has it ended, or lost its store?"));
+            add(
+                &mut all,
+                true,
+                format!("{node} is not responding: it may be down or unable to reach its database"),
+            );
         } else if peer.process.process != status.process.process {
             process(&mut all, &peer.process);
         }
@@ -42,14 +46,14 @@ pub(super) fn of(status: &Status) -> Vec<Problem> {
     }
     for job in &status.process.jobs {
         if let Some(failure) = &job.failure {
-            add(&mut all, true, format!("the last round of the job {} failed: {failure}", job.name));
+            add(&mut all, true, format!("the last run of job {} failed: {failure}", job.name));
         }
     }
     load(&mut all, &status.process);
     if status.quarantine.total > 0 {
         let text = match status.quarantine.total {
-            1 => "1 input is in quarantine: it is below".to_owned(),
-            total => format!("{total} inputs are in quarantine: the latest are below"),
+            1 => "1 input is quarantined (see below)".to_owned(),
+            total => format!("{total} inputs are quarantined (latest below)"),
         };
         add(&mut all, false, text);
     }
@@ -73,10 +77,10 @@ fn process(all: &mut Vec<Problem>, it: &Process) {
     }
     for stage in &it.stages {
         if let Some(reason) = &stage.stopped {
-            add(all, true, format!("{node}: the stage {} has stopped: {reason}", stage.name));
+            add(all, true, format!("{node}: the {} stage has stopped: {reason}", stage.name));
         } else if stage.oldest_undone_seconds >= OVERDUE_SECONDS {
             let late = fine_span(stage.oldest_undone_seconds);
-            add(all, true, format!("{node}: the oldest work of {} has waited {late}", stage.name));
+            add(all, true, format!("{node}: the {} stage is {late} behind", stage.name));
         }
     }
     for hint in &it.hints {
@@ -103,21 +107,17 @@ fn load(all: &mut Vec<Problem>, it: &Process) {
         // The fuller queue is the reason.
         let waiting = load.undone * load.waiting_max <= load.waiting * load.undone_max;
         let (what, count, most) = if waiting {
-            ("wait", load.waiting, load.waiting_max)
+            ("queued", load.waiting, load.waiting_max)
         } else {
-            ("wait for the stages", load.undone, load.undone_max)
+            ("awaiting processing", load.undone, load.undone_max)
         };
         let text = format!("{} is {}: {count} of {most} events {what}", it.node, load.pressure);
         add(all, load.pressure == "overloaded", text);
     }
     if load.refused > 0 {
-        add(all, false, format!("{} refused {} events since it started", it.node, load.refused));
+        add(all, false, format!("{} rejected {} events since startup", it.node, load.refused));
     }
     if load.dropped > 0 {
-        add(
-            all,
-            false,
-            format!("{} dropped {} events whose senders had stopped waiting", it.node, load.dropped),
-        );
+        add(all, false, format!("{} dropped {} events after their clients timed out", it.node, load.dropped));
     }
 }

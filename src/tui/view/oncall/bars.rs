@@ -98,7 +98,5 @@ pub(super) fn mark_now(model: &Model, chart: &Chart<'_>, buffer: &mut Buffer, ar
 
 /// `Mon 5 Jan 08:00`, or `08:00` if it is today.
 pub(super) fn local_time(model: &Model, at: Timestamp) -> String {
-    let today = |at| model.settings.zoned(at).map(|at| at.date());
-    let form = if today(at) == today(model.now) { "%H:%M" } else { "%a %-d %b %H:%M" };
-    model.settings.zoned(at).map(|at| at.strftime(form).to_string()).unwrap_or_default()
+    model.settings.clock(at, model.now)
 }

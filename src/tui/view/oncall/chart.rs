@@ -16,8 +16,8 @@ use crate::model::oncall_data::{Policy, Schedule, ScheduleResult, Shift, TimeRan
 use crate::model::read::Reference;
 use crate::text::{age, cut, fit};
 
-const EMPTY: &str = "no schedules, and nobody is on call: write policies and schedules into a file and \
-                     `pd apply -f FILE`; docs/as-code.md shows one";
+const EMPTY: &str = "no schedules and nobody on call: define policies and schedules in a file and run `pd apply -f FILE` \
+     (see docs/guides/config-as-code.md)";
 
 /// A row: its id, the schedule that it is about, and its content.
 pub(super) struct Row<'a> {
@@ -59,7 +59,7 @@ pub(super) fn all(model: &Model) -> Vec<Row<'_>> {
     let mut rows = Vec::new();
     if let Some((reason, _, due)) = &model.oncall_data.failed {
         let wait = due.since(model.now).as_secs();
-        let why = format!("{reason}; again in {wait} s");
+        let why = format!("{reason}; retry in {wait} s");
         rows.push(Row::new("failed", RowContent::Unknown { label: String::new(), why }));
     }
     let lets =
@@ -96,7 +96,7 @@ pub(super) fn all(model: &Model) -> Vec<Row<'_>> {
         }
     }
     if model.oncall_data.answer.as_ref().is_some_and(|answer| answer.more) {
-        let why = "there are more schedules: `pd schedule list`".to_owned();
+        let why = "more schedules not shown: run `pd schedule list`".to_owned();
         rows.push(Row::new("more", RowContent::Unknown { label: String::new(), why }));
     }
     rows
@@ -131,9 +131,7 @@ fn policy<'a>(model: &'a Model, it: &'a Policy, rows: &mut Vec<Row<'a>>) {
                 (true, Some(it)) => {
                     (Some(it.id.clone()), RowContent::Bars { label, track: final_track(model, it) })
                 }
-                (true, None) => {
-                    (None, RowContent::Unknown { label, why: "its shifts are not known here".to_owned() })
-                }
+                (true, None) => (None, RowContent::Unknown { label, why: "shifts not loaded".to_owned() }),
             };
             rows.push(Row { id: format!("{id} {n} {m}"), schedule, content: what });
         }
@@ -214,7 +212,7 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let all = all(model);
     let empty = match &model.oncall_data.answer {
         Some(_) => EMPTY,
-        None if model.is_stale() => "not known: offline",
+        None if model.is_stale() => "unavailable offline",
         None => "...",
     };
     rows::draw(model, frame, layout, all.len(), empty, |buffer, area, index| {
@@ -231,9 +229,13 @@ fn heading(model: &Model, frame: &mut Frame<'_>, layout: &Layout, label: u16, ch
     if area.is_empty() {
         return;
     }
-    let text = format!("{}, {}", model.oncall_data.zoom.name(), freshness(model));
     let room = usize::from(label + rows::MARK);
-    put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(fit(&text, room), theme.faint)));
+    let short = freshness(model);
+    let long = format!("{} view, {short}", model.oncall_data.zoom.adjective());
+    // The status line also names the range.
+    let text = [&long, &short].into_iter().find(|text| text.len() <= room);
+    let text = text.map_or(short.trim_start_matches("updated "), String::as_str);
+    put(frame.buffer_mut(), area, 0, &Line::from(Span::styled(fit(text, room), theme.faint)));
     let x = area.x + rows::MARK + label + 1;
     let axis = Rect { x: x.min(area.x + area.width), width: chart.columns, ..area };
     bars::axis(model, chart, frame.buffer_mut(), axis);
@@ -244,8 +246,8 @@ fn freshness(model: &Model) -> String {
     let roster = &model.oncall_data;
     match (&roster.failed, roster.answered) {
         (Some(_), None) => "failed".to_owned(),
-        (Some(_), Some((_, at))) => format!("{} old!", age(model.now, at)),
-        (None, Some((_, at))) if roster.loading.is_none() => format!("{} old", age(model.now, at)),
+        (Some(_), Some((_, at))) => format!("stale for {}", age(model.now, at)),
+        (None, Some((_, at))) if roster.loading.is_none() => format!("updated {} ago", age(model.now, at)),
         _ => "...".to_owned(),
     }
 }

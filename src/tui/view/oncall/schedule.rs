@@ -41,18 +41,17 @@ pub(super) fn lines(model: &Model) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let known = model.oncall_data.open.as_deref().and_then(|id| model.oncall_data.schedule(id));
     let (Some(it), Some((window, _))) = (known, model.oncall_data.answered) else {
-        return vec![Line::from(Span::styled("it is not known any more", theme.faint))];
+        return vec![Line::from(Span::styled("no longer available", theme.faint))];
     };
     let title = |text: String| Line::from(Span::styled(text, theme.title));
     let field = |name: &str, text: String| {
         Line::from(vec![Span::styled(format!("{name:<9}"), theme.faint), Span::styled(text, theme.plain)])
     };
-    let used =
-        if it.policies.is_empty() { "no policy: it pages nobody".to_owned() } else { names(&it.policies) };
+    let used = if it.policies.is_empty() { "none (nobody is paged)".to_owned() } else { names(&it.policies) };
     let mut lines = vec![
         field("now", present(model, it)),
         field("used by", used),
-        field("zone", format!("{}; times below are yours", it.zone)),
+        field("zone", format!("{}; shown in your time zone", it.zone)),
     ];
     let from = model.now.max(window.from);
     gaps(model, it, from, window.until, &mut lines);

@@ -31,7 +31,7 @@ pub(super) fn fill(model: &mut Model) {
     tell(model, line(3, 3, "notify", 7, &sent("push_notification", "unknown", "", "ann")));
     tell(model, line(4, 4, "notify", 8, &sent("webhook", "failed", "410 gone \u{1b}[2J", "bob")));
     let not_sent = json!({
-        "channel": {"notification": {"type": "auto", "status": "cancelled"}}, "user": reference("BOB", "bob"),
+        "channel": {"notification": {"type": "auto", "status": "cancelled", "cancel_reason": "the incident is acknowledged"}}, "user": reference("BOB", "bob"),
         "summary": "2 messages to bob not sent: the incident is acknowledged",
     });
     tell(model, line(5, 5, "notify", 8, &not_sent));
@@ -47,7 +47,7 @@ fn what_went_wrong_stands_out() {
     insta::assert_snapshot!("what_went_wrong_stands_out_40x12", body(&mut model, 40, 12));
     insta::assert_snapshot!("what_went_wrong_stands_out_80x24", body(&mut model, 80, 24));
     insta::assert_snapshot!("what_went_wrong_stands_out_160x50", body(&mut model, 160, 50));
-    assert!(whole(&mut model, 80, 24).contains("3 messages failed, unknown or unreached"));
+    assert!(whole(&mut model, 80, 24).contains("2 messages failed or unconfirmed"));
 }
 
 #[test]

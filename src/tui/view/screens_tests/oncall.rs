@@ -165,7 +165,7 @@ fn a_schedule_is_shown_whole() {
     let mut model = model(Screen::Oncall);
     fill(&mut model);
     press(&mut model, "<enter>");
-    assert!(model.notice.as_ref().unwrap().text.contains("not about a schedule"));
+    assert!(model.notice.as_ref().unwrap().text.contains("no schedule selected"));
     press(&mut model, "j<enter>");
     insta::assert_snapshot!("a_schedule_is_shown_whole_80x24", body(&mut model, 80, 24));
     insta::assert_snapshot!("a_schedule_is_shown_whole_40x12", body(&mut model, 40, 12));
@@ -209,7 +209,7 @@ fn a_failure_is_said_and_asked_again_later() {
     let mut model = model(Screen::Oncall);
     let window = asked(&oncalls(&mut model)).unwrap();
     let again_in = std::time::Duration::from_secs(5);
-    let failed = Message::OnCallData { window, result: Err(("the server is away".to_owned(), again_in)) };
+    let failed = Message::OnCallData { window, result: Err(("the server is down".to_owned(), again_in)) };
     assert_eq!(asked(&update(&mut model, failed.clone())), None);
     insta::assert_snapshot!("a_failure_is_said_and_asked_again_later_80x12", body(&mut model, 80, 12));
     let now = model.now;
@@ -222,7 +222,7 @@ fn a_failure_is_said_and_asked_again_later() {
     update(&mut model, failed);
     let drawn = body(&mut model, 80, 24);
     assert!(
-        drawn.contains("the server is away") && drawn.contains("0s old!") && drawn.contains("final"),
+        drawn.contains("the server is down") && drawn.contains("stale for 0s") && drawn.contains("final"),
         "{drawn}"
     );
 }
@@ -234,7 +234,7 @@ fn offline_nothing_is_asked() {
     model.connection = ConnectionState::Offline { since: model.now, retry_at, reason: "gone".to_owned() };
     model.oncall_data.mark_outdated();
     assert!(press(&mut model, "lll").is_empty());
-    assert_eq!(body(&mut model, 80, 24).lines().nth(1), Some("  not known: offline"));
+    assert_eq!(body(&mut model, 80, 24).lines().nth(1), Some("  unavailable offline"));
 }
 
 #[test]

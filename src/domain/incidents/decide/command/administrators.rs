@@ -7,6 +7,7 @@ use crate::access::{ADMIN_TOKEN_LIFETIME_MIN, last_administrator};
 use crate::command::{Actor, Rejection};
 use crate::incidents::decide::draft::{Draft, Savepoint};
 use crate::incidents::state::State;
+use pd_base::encoding::shell_quote;
 
 /// Rejects changes since the savepoint that remove the last administrator, except by commands from the server's own
 /// machine, where new tokens can be created.
@@ -32,13 +33,14 @@ pub fn keeps_administrator(before: &State, after: &State, now: Timestamp) -> Res
     let name = &had.user.name;
     Err(check::invalid(match left {
         None => format!(
-            "`{name}` is the last owner or admin with a token that works, and nobody could administer without one: first \
-             give another owner or admin a token, with `pd key create LABEL --user NAME`"
+            "`{name}` is the last owner or admin with a valid token, so this would lock out all admins: first \
+             create a token for another owner or admin with `pd key create LABEL --user NAME`"
         ),
         Some(left) => format!(
-            "the last valid token of an owner or admin would end at {}, and nobody could administer after that: first \
-             make one that lasts longer, with `pd key create LABEL --user '{name}'`",
-            left.until
+            "the last valid owner or admin token would expire at {}, locking out all admins: first create a \
+             longer-lived token with `pd key create LABEL --user {}`",
+            left.until,
+            shell_quote(name)
         ),
     }))
 }

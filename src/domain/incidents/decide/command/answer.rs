@@ -100,7 +100,7 @@ fn check_answer(incidents: &[IncidentNumber], operation: &Operation) -> Result<(
     if is_valid {
         Ok(())
     } else {
-        Err(check::invalid("a message about other incidents cannot be answered so"))
+        Err(check::invalid("this reply does not apply to the incidents in the original message"))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::incidents::state::State;
 use crate::rule::RuleScope;
 
 /// Fields that are secret or carry no information.
-const OMITTED_FIELDS: [&str; 7] = ["id", "key", "sha256", "created_at", "beat", "read_at", "pings"];
+const OMITTED_FIELDS: [&str; 8] = ["id", "key", "sha256", "created_at", "beat", "read_at", "pings", "origin"];
 
 /// What a record is about.
 #[derive(Clone, Copy, Debug)]
@@ -82,8 +82,8 @@ impl Subject {
             Self::Object(kind, id) => name(kind, id),
             Self::Rules(RuleScope::Global) => Some("global".into()),
             Self::Rules(RuleScope::Service(id)) => name(Kind::Service, id.object_id()),
-            Self::Links => Some("links to incidents' pages".into()),
-            Self::LastResort => Some("the last resort".into()),
+            Self::Links => Some("incident page links".into()),
+            Self::LastResort => Some("last resort".into()),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Commands by which users say when they are away. These times are a calendar of their own.
 
-use super::calendar::{CALENDARS_MAX, check_change};
+use super::calendar::check_change;
 use super::check::{self, Errors};
 use super::schedule::ENDED_KEPT_FOR;
 use crate::analysis::spans::minus;
@@ -30,8 +30,8 @@ pub(super) fn come_back(draft: &mut Draft, user: UserId, span: Span) -> Result<C
 
 fn still_to_come(draft: &Draft, span: Span) -> Result<Span, Rejection> {
     let mut errors = Errors::default();
-    errors.unless(!span.is_empty(), || "the end is not after the start: give a later end".to_owned());
-    errors.unless(span.end > draft.now, || "that time is over: the past cannot be changed".to_owned());
+    errors.unless(!span.is_empty(), || "the end time must be after the start time".to_owned());
+    errors.unless(span.end > draft.now, || "cannot add time off in the past".to_owned());
     errors.into_invalid().map(|()| Span { start: span.start.max(draft.now.whole_second()), ..span })
 }
 
@@ -52,21 +52,19 @@ fn change_absences(
     check_change(draft, &CalendarChange { absences: Some(absences.clone()), ..CalendarChange::default() })?;
     let (id, created_at) = match old {
         Some(old) => (old.id, old.created_at),
-        None => {
-            let mut errors = Errors::default();
-            errors.room::<Calendar>(draft, CALENDARS_MAX);
-            errors.into_invalid()?;
-            (CalendarId::from(check::next_object_id(draft)?), draft.now)
-        }
+        // Each user has one such calendar, so it needs no quota.
+        None => (CalendarId::from(check::next_object_id(draft)?), draft.now),
     };
     draft.emit(Fact::CalendarSet(Box::new(Calendar {
         id,
-        name: format!("{} is away", user.name).into(),
+        name: format!("Time off for {}", user.name).into(),
         users: vec![user.id],
         absences,
         read_at: draft.now,
         created_at,
         source: Some(CalendarSource::Away),
+        filter: None,
+        user_absences: Vec::new(),
     })));
     Ok(())
 }

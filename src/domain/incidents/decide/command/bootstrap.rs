@@ -50,7 +50,7 @@ pub(super) fn bootstrap(draft: &mut Draft, founding: &Bootstrap) -> Result<Comma
     };
     let service = ServiceId::from(service::create(draft, &first)?);
     integration::create(draft, service, &first_integration(founding))?;
-    token::issue(draft, &first_token(founding, user), None)?;
+    token::issue(draft, &first_token(founding, user), None, None)?;
     Ok(CommandOutput::Object(user.object_id()))
 }
 

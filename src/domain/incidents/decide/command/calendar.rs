@@ -1,31 +1,35 @@
 //! Commands about calendars of absences.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::command::{CommandOutput, Rejection};
-use crate::id::CalendarId;
+use crate::id::{CalendarId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::page;
 use crate::incidents::fact::Fact;
 use crate::notice::Notice;
+use crate::schedule::calendar_absences::{self, USER_ABSENCES_MAX, USERS_MAX};
+use crate::schedule::calendar_filter::CalendarFilter;
 use crate::schedule::changes::{ABSENCES_MAX, CalendarChange};
-use crate::schedule::{Calendar, CalendarSource, Span, TIME_MAX, TIME_MIN};
+use crate::schedule::{Calendar, CalendarSource, ReadingDetails, Span, TIME_MAX, TIME_MIN};
 use crate::user::User;
 
-pub(super) const CALENDARS_MAX: usize = 2_000;
-const USERS_MAX: usize = 1_000;
+/// Calendars of several users, which only managers create.
+const CALENDARS_MAX: usize = 2_000;
+/// Calendars of one user. Everyone can create their own, so they do not count against the shared limit.
+const CALENDARS_PER_USER_MAX: usize = 50;
 
 pub(super) fn create(draft: &mut Draft, change: &CalendarChange) -> Result<CommandOutput, Rejection> {
     let mut errors = Errors::default();
-    errors.unless(change.name.is_some(), || "name cannot be empty: give the calendar a name".to_owned());
-    errors
-        .unless(change.users.is_some(), || "users cannot be empty: name the users who are absent".to_owned());
-    errors.unless(change.absences.is_some(), || {
-        "absences cannot be missing: give the times of absence, or the text of a calendar".to_owned()
+    errors.unless(change.name.is_some(), || "name cannot be empty".to_owned());
+    errors.unless(change.users.is_some(), || {
+        "users cannot be empty: list the users that the calendar applies to".to_owned()
     });
-    errors.room::<Calendar>(draft, CALENDARS_MAX);
+    errors.unless(change.absences.is_some(), || {
+        "absences is required: provide a list of absences or the contents of a calendar file".to_owned()
+    });
+    check_quota(draft, change.users.as_deref().unwrap_or_default(), &mut errors);
     errors.into_invalid()?;
     check_change(draft, change)?;
     let object = check::next_object_id(draft)?;
@@ -37,9 +41,26 @@ pub(super) fn create(draft: &mut Draft, change: &CalendarChange) -> Result<Comma
         read_at: draft.now,
         created_at: draft.now,
         source: None,
+        filter: None,
+        user_absences: Vec::new(),
     };
     draft.emit(Fact::CalendarSet(Box::new(apply_change(draft, bare, change))));
     Ok(CommandOutput::Object(object))
+}
+
+fn check_quota(draft: &Draft, users: &[UserId], errors: &mut Errors) {
+    let calendars = &draft.state.calendars;
+    if let Some(user) = users.first().filter(|first| users.iter().all(|user| user == *first)) {
+        let own = calendars.referrers(*user).filter(|calendar| calendar.users.len() == 1);
+        errors.unless(own.count() < CALENDARS_PER_USER_MAX, || {
+            format!("this user already has {CALENDARS_PER_USER_MAX} calendars: delete some first")
+        });
+    } else {
+        let shared = calendars.values().filter(|calendar| calendar.users.len() != 1);
+        errors.unless(shared.count() < CALENDARS_MAX, || {
+            format!("there are already {CALENDARS_MAX} shared calendars: delete some first")
+        });
+    }
 }
 
 pub(super) fn update(
@@ -68,17 +89,21 @@ pub(super) fn record_reading(
     id: CalendarId,
     address: &str,
     result: &Result<Vec<Span>, Arc<str>>,
+    details: Option<&ReadingDetails>,
 ) -> Result<CommandOutput, Rejection> {
     let old = check::find::<Calendar>(draft, id)?;
     let new = old
         .url()
         .filter(|url| *url.address.fingerprint == *address)
-        .and_then(|_| old.after_reading(result, draft.now));
+        .and_then(|_| old.after_reading(result, details, draft.now));
     let Some(new) = new else { return Ok(CommandOutput::Unchanged) };
-    check_change(
-        draft,
-        &CalendarChange { absences: Some(new.absences.clone()), ..CalendarChange::default() },
-    )?;
+    let change = CalendarChange {
+        users: Some(new.users.clone()),
+        absences: Some(new.absences.clone()),
+        user_absences: new.user_absences.clone(),
+        ..CalendarChange::default()
+    };
+    check_change(draft, &change)?;
     let is_told = |it: &Calendar| it.url().and_then(|url| url.failure.as_ref()).is_some_and(|it| it.is_told);
     if is_told(&new) && !is_told(&old) {
         for user in new.users.iter().take(page::NOTICES_MAX) {
@@ -90,26 +115,25 @@ pub(super) fn record_reading(
 }
 
 fn apply_change(draft: &Draft, mut calendar: Calendar, change: &CalendarChange) -> Calendar {
-    let CalendarChange { name, users, absences, url } = change.clone();
+    let CalendarChange { name, users, absences, url, filter, user_absences } = change.clone();
     if absences.is_some()
         || users.as_ref().is_some_and(|it| *it != calendar.users && calendar.url().is_none())
     {
         calendar.source = url.map(CalendarSource::Url);
     }
     calendar.name = name.unwrap_or(calendar.name);
-    if let Some(users) = users {
-        let users: BTreeSet<_> = users.into_iter().collect();
-        calendar.users = users.into_iter().collect();
-    }
+    calendar.filter = filter.or(calendar.filter);
     // `read_at` changes only if the absences do.
     if let Some(mut absences) = absences {
         absences.sort_unstable();
         absences.dedup();
-        if absences != calendar.absences {
-            (calendar.absences, calendar.read_at) = (absences, draft.now);
+        let user_absences = calendar_absences::normalize(user_absences);
+        if absences != calendar.absences || user_absences != calendar.user_absences {
+            calendar = Calendar { absences, user_absences, read_at: draft.now, ..calendar };
         }
     }
-    calendar
+    let users = users.unwrap_or_else(|| calendar.users.clone());
+    calendar.with_users(users)
 }
 
 pub(super) fn check_change(draft: &Draft, change: &CalendarChange) -> Result<(), Rejection> {
@@ -119,7 +143,7 @@ pub(super) fn check_change(draft: &Draft, change: &CalendarChange) -> Result<(),
     }
     if let Some(users) = &change.users {
         errors.unless((1..=USERS_MAX).contains(&users.len()), || {
-            format!("{} users: give 1 to {USERS_MAX}", users.len())
+            format!("a calendar must have 1 to {USERS_MAX} users (got {})", users.len())
         });
         for (index, user) in users.iter().enumerate() {
             errors.exists::<User>(draft, format_args!("users[{index}]"), *user);
@@ -127,11 +151,18 @@ pub(super) fn check_change(draft: &Draft, change: &CalendarChange) -> Result<(),
     }
     if let Some(absences) = &change.absences {
         errors.unless(absences.len() <= ABSENCES_MAX, || {
-            format!("{} events: at most {ABSENCES_MAX} are allowed", absences.len())
+            format!("too many events: {} (maximum {ABSENCES_MAX})", absences.len())
         });
-        let sound =
-            absences.iter().all(|span| !span.is_empty() && span.start >= TIME_MIN && span.end <= TIME_MAX);
-        errors.unless(sound, || "an event ends before it begins, or is not between 1970 and 2200".to_owned());
     }
-    errors.into_invalid()
+    errors.unless(calendar_absences::size(&change.user_absences) <= USER_ABSENCES_MAX, || {
+        format!("too many events for individual users (maximum {USER_ABSENCES_MAX})")
+    });
+    let individual = change.user_absences.iter().flat_map(|entry| &entry.absences);
+    let mut spans = change.absences.iter().flatten().chain(individual);
+    errors
+        .unless(spans.all(|span| !span.is_empty() && span.start >= TIME_MIN && span.end <= TIME_MAX), || {
+            "every event must end after it starts and fall between 1970 and 2200".to_owned()
+        });
+    errors.into_invalid()?;
+    change.filter.as_ref().map_or(Ok(()), CalendarFilter::check_limits).map_err(check::invalid)
 }

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
+use pd_base::error_text::excerpt;
 use pd_base::zone::Zone;
 
 use crate::command::Rejection;
@@ -14,11 +15,13 @@ use crate::incidents::table::Object;
 
 pub(super) use crate::errors::{Errors, LABEL_MAX, TEXT_MAX};
 
+const OBJECTS_MAX: usize = 100_000;
+
 impl Errors {
     /// Checks that an object exists; `path` is where the request names it.
     pub(super) fn exists<T: Object>(&mut self, draft: &Draft, path: impl Display, id: T::Id) {
         self.unless(T::table(&draft.state).contains_key(&id), || {
-            format!("{path}: no {} with the id {}", T::KIND.names().label, Into::<ObjectId>::into(id))
+            format!("{path}: no {} with ID {}", T::KIND.names().label, Into::<ObjectId>::into(id))
         });
     }
 
@@ -34,7 +37,7 @@ impl Errors {
         let label = T::KIND.names().label;
         let article = if label.starts_with(['a', 'e', 'i', 'o']) { "an" } else { "a" };
         self.unless(T::table(&draft.state).with_name(name).all(|other| Some(other.id()) == id), || {
-            format!("Name has already been taken: there is {article} {label} `{}` already", name.trim())
+            format!("Name has already been taken: {article} {label} named `{}` already exists", name.trim())
         });
     }
 
@@ -44,20 +47,27 @@ impl Errors {
             "sha256 must be 64 hex digits".to_owned()
         });
         self.unless(T::table(&draft.state).with_unique_key(sha256).is_none(), || {
-            format!("this {} exists already: generate another one", T::KIND.names().singular)
+            format!("this {} already exists: generate a new one", T::KIND.names().singular)
         });
     }
 
     /// Checks that there is room for another object.
     pub(super) fn room<T: Object>(&mut self, draft: &Draft, max: usize) {
         self.unless(T::table(&draft.state).len() < max, || {
-            format!("there are {max} {} already: delete some first", T::KIND.names().plural)
+            format!("the limit of {max} {} has been reached: delete some first", T::KIND.names().plural)
         });
     }
 }
 
+/// Checks that there is room for another user, service or escalation policy.
+pub(super) fn room<T: Object>(draft: &Draft) -> Result<(), Rejection> {
+    let mut errors = Errors::default();
+    errors.room::<T>(draft, OBJECTS_MAX);
+    errors.into_invalid()
+}
+
 pub(super) fn invalid(error: impl Into<String>) -> Rejection {
-    Rejection::Invalid { errors: vec![error.into()] }
+    Rejection::Invalid { errors: vec![excerpt(&error.into())] }
 }
 
 pub(super) fn not_found(what: &str, id: impl Display) -> Rejection {
@@ -72,7 +82,7 @@ pub(super) fn find<T: Object>(draft: &Draft, id: T::Id) -> Result<Arc<T>, Reject
 /// The user who requests a command that only a user can; `what` completes "only a user can".
 pub(super) fn requester(by: Agent, what: &str) -> Result<UserId, Rejection> {
     let Agent::User(user) = by else {
-        let reason = format!("only a user can {what}: use a user's token, or name the user in From");
+        let reason = format!("only a user can {what}: use a user token, or identify the user with From");
         return Err(Rejection::NoRequester { reason: reason.into() });
     };
     Ok(user)
@@ -85,7 +95,7 @@ pub(super) fn incident(draft: &Draft, number: IncidentNumber) -> Result<Arc<Inci
 /// Uses the built-in time zones, so that all replicas agree.
 pub(super) fn time_zone(zone: &str, errors: &mut Errors) {
     errors.unless(Zone::named(zone).is_some(), || {
-        format!("time_zone `{zone}` does not exist: give an IANA time zone such as Europe/Berlin")
+        format!("unknown time_zone `{zone}`: use an IANA time zone such as Europe/Berlin")
     });
 }
 
@@ -95,8 +105,5 @@ pub(super) fn same_name(a: &str, b: &str) -> bool {
 }
 
 pub(super) fn next_object_id(draft: &Draft) -> Result<ObjectId, Rejection> {
-    draft
-        .next_object_ids()
-        .next()
-        .ok_or_else(|| invalid("this installation has not been set up yet: set it up first"))
+    draft.next_object_ids().next().ok_or_else(|| invalid("this installation has not been set up yet"))
 }

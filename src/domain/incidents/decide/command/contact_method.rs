@@ -1,6 +1,6 @@
 //! Commands about whether messages reach a contact method: tests, the codes that confirm a new address, and STOP.
 
-use super::check;
+use super::{check, credentials, sign_in};
 use crate::answer::Address;
 use crate::answer::consent::{Consent, ConsentChange};
 use crate::command::{Actor, CommandOutput, Rejection};
@@ -15,7 +15,7 @@ use crate::user::{ContactHealth, ContactMethod, User};
 pub(super) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
     let user = check::find::<User>(draft, user)?;
     if user.contact_methods.is_empty() {
-        return Err(check::invalid(format!("{} has no contact method: add one first", user.name)));
+        return Err(check::invalid(format!("{} has no contact methods: add one first", user.name)));
     }
     page::tell_user(draft, &user, None, Purpose::Ping, |_| true);
     Ok(CommandOutput::Changed)
@@ -35,7 +35,10 @@ pub(super) fn with_code(
     if let (Some(before), Some(after)) = (before, after) {
         let is_known = |method: &ContactMethod| {
             let old = before.contact_method(method.id);
-            old.is_some_and(|old| old.address.fingerprint == method.address.fingerprint)
+            old.is_some_and(|old| {
+                old.address.fingerprint == method.address.fingerprint
+                    && old.country_code == method.country_code
+            })
         };
         page::send_codes(draft, &after, |method| method.health.unverified && !is_known(method));
     }
@@ -45,6 +48,7 @@ pub(super) fn with_code(
 /// `address` is the fingerprint of the one that got the code.
 pub(super) fn verify(
     draft: &mut Draft,
+    actor: Actor,
     user: UserId,
     id: ContactMethodId,
     address: &str,
@@ -52,9 +56,13 @@ pub(super) fn verify(
     let found = check::find::<User>(draft, user)?;
     let method = found.contact_method(id).ok_or_else(|| check::not_found("contact method", id))?;
     if *method.address.fingerprint != *address {
-        return Err(check::invalid("the address has changed since the code was sent: test it again"));
+        return Err(check::invalid("the address has changed since the code was sent: send a new test page"));
     }
     set_test_answered(draft, user, id);
+    if credentials::origin(draft, actor)?.is_none_or(|origin| origin.may_add_sign_in_method(user, draft.now))
+    {
+        sign_in::change(draft, user, |known| _ = known.untrusted_methods.remove(&id));
+    }
     Ok(CommandOutput::Changed)
 }
 

@@ -18,7 +18,8 @@ use crate::schedule::changes::NewOverride;
 use crate::schedule::{Schedule, Span, clip};
 use crate::user::User;
 
-const REQUESTS_MAX: usize = 1_000;
+/// Open and closed ones together.
+const REQUESTS_PER_USER_MAX: usize = 100;
 const SHIFTS_MAX: usize = 100;
 const ASKED_MAX: usize = 100;
 const NOTE_MAX: usize = 500;
@@ -32,7 +33,7 @@ pub(super) fn ask(draft: &mut Draft, wanted: &Offer) -> Result<CommandOutput, Re
         (check::find::<Schedule>(draft, wanted.schedule)?, check::find::<User>(draft, wanted.user)?);
     let times = merge_spans(wanted.shifts.clone());
     if times.first().zip(times.last()).is_some_and(|(first, last)| last.end.since(first.start) > LENGTH_MAX) {
-        return Err(check::invalid("at most three months can be offered at once: give a shorter time"));
+        return Err(check::invalid("a cover request cannot span more than three months"));
     }
     let shifts = Offer { shifts: times, ..wanted.clone() }.remaining(&draft.state, draft.now);
     if shifts.is_empty() {
@@ -52,6 +53,7 @@ pub(super) fn ask(draft: &mut Draft, wanted: &Offer) -> Result<CommandOutput, Re
     let offer = Offer { shifts, asked, ..wanted.clone() };
     let number = draft.state.cover_requests.get_max().map_or(1, |(number, _)| number.saturating_add(1));
     remove_ended(draft);
+    make_room(draft, user.id)?;
     check_offer(draft, &offer)?;
     for user in &offer.asked {
         page::notify(draft, *user, Notice::CoverAsked(number));
@@ -78,21 +80,40 @@ fn remove_ended(draft: &mut Draft) {
     }
 }
 
+/// At the user's quota, removes their oldest closed request.
+fn make_room(draft: &mut Draft, user: UserId) -> Result<(), Rejection> {
+    let own: Vec<_> =
+        draft.state.cover_requests.values().filter(|request| request.offer.user == user).collect();
+    if own.len() < REQUESTS_PER_USER_MAX {
+        return Ok(());
+    }
+    let Some(number) =
+        own.iter().find(|request| request.status != CoverStatus::Open).map(|request| request.number)
+    else {
+        let name = name(draft, user);
+        return Err(check::invalid(format!(
+            "{name} has {REQUESTS_PER_USER_MAX} open cover requests: withdraw some first"
+        )));
+    };
+    draft.emit(Fact::CoverRequestRemoved { number });
+    Ok(())
+}
+
 fn check_offer(draft: &Draft, offer: &Offer) -> Result<(), Rejection> {
     let (mut errors, requests) = (Errors::default(), &draft.state.cover_requests);
     errors.text("note", &offer.note, NOTE_MAX);
     errors.unless(offer.shifts.len() <= SHIFTS_MAX, || {
-        format!("at most {SHIFTS_MAX} shifts can be offered at once")
-    });
-    errors.unless(requests.len() < REQUESTS_MAX, || {
-        format!("there are {REQUESTS_MAX} requests for cover already")
+        format!("a cover request cannot include more than {SHIFTS_MAX} shifts")
     });
     errors.unless((1..=ASKED_MAX).contains(&offer.asked.len()), || {
-        format!("{} colleagues are there at that time: name 1 to {ASKED_MAX} to ask", offer.asked.len())
+        format!(
+            "{} colleagues are available at that time, but a cover request needs 1 to {ASKED_MAX} recipients: choose who to ask",
+            offer.asked.len()
+        )
     });
     for user in &offer.asked {
         errors.unless(may_respond(&draft.state, *user), || {
-            format!("{} may not act on incidents", name(draft, *user))
+            format!("{} does not have permission to act on incidents", name(draft, *user))
         });
     }
     let is_same = |it: &Offer| {
@@ -100,7 +121,7 @@ fn check_offer(draft: &Draft, offer: &Offer) -> Result<(), Rejection> {
             && it.shifts.iter().any(|it| meets(&offer.shifts, *it))
     };
     if let Some(open) = requests.values().find(|it| it.status == CoverStatus::Open && is_same(&it.offer)) {
-        errors.add(format!("request {} offers that time already: withdraw it first", open.number));
+        errors.add(format!("cover request {} already includes that time: withdraw it first", open.number));
     }
     errors.into_invalid()
 }
@@ -117,9 +138,11 @@ pub(super) fn accept(draft: &mut Draft, by: Agent, number: u32) -> Result<Comman
     errors.unless(user != offer.user, || {
         "these are your own shifts: withdraw the request to keep them".to_owned()
     });
-    errors.unless(may_respond(&draft.state, user), || "your role may not act on incidents".to_owned());
+    errors.unless(may_respond(&draft.state, user), || {
+        "your role does not allow you to act on incidents".to_owned()
+    });
     errors.unless(!shifts.is_empty(), || {
-        format!("{} has none of these shifts any more", name(draft, offer.user))
+        format!("{} no longer has any of these shifts", name(draft, offer.user))
     });
     errors.into_invalid()?;
     for Span { start, end } in shifts {
@@ -138,19 +161,14 @@ pub(super) fn withdraw(draft: &mut Draft, number: u32) -> Result<CommandOutput, 
 }
 
 fn find(draft: &Draft, number: u32) -> Result<Arc<CoverRequest>, Rejection> {
-    draft
-        .state
-        .cover_requests
-        .get(&number)
-        .cloned()
-        .ok_or_else(|| check::not_found("request for cover", number))
+    draft.state.cover_requests.get(&number).cloned().ok_or_else(|| check::not_found("cover request", number))
 }
 
 fn check_open(draft: &Draft, request: &CoverRequest) -> Result<(), Rejection> {
     match request.status {
         CoverStatus::Open => Ok(()),
         CoverStatus::Taken(user) => {
-            Err(check::invalid(format!("{} has taken these shifts already", name(draft, user))))
+            Err(check::invalid(format!("{} has already taken these shifts", name(draft, user))))
         }
         CoverStatus::Withdrawn => Err(check::invalid("the request was withdrawn")),
     }

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use super::{check, notification_rule, sign_in, user};
-use crate::command::{CommandOutput, NewContactMethod, NotificationRuleFields, Rejection};
+use crate::command::{
+    CommandOutput, ContactMethodChange, NewContactMethod, NotificationRuleFields, Rejection,
+};
 use crate::id::{ContactMethodId, TokenId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::page;
@@ -15,9 +17,21 @@ pub(super) fn add(
     session: TokenId,
     new: &NewContactMethod,
 ) -> Result<CommandOutput, Rejection> {
-    let id = check::find::<Token>(draft, session)?
-        .user
-        .ok_or_else(|| check::invalid("this session is no user's"))?;
+    let token = check::find::<Token>(draft, session)?;
+    let id = token.user.ok_or_else(|| check::invalid("this session has no user"))?;
+    // Pages would either outlive the session, or stop without warning.
+    if token.expires_at.is_some() {
+        return Err(check::invalid(
+            "this session expires with the token that created it, so it cannot receive push notifications: sign in with \
+             a code or SSO",
+        ));
+    }
+    if let Some(rotated) = rotated_method(draft, id, session, new) {
+        let change =
+            ContactMethodChange { address: Some(new.address.clone()), ..ContactMethodChange::default() };
+        user::update_method(draft, id, rotated, &change)?;
+        return Ok(CommandOutput::Object(rotated.object_id()));
+    }
     remove(draft, id, session)?;
     // What is left of this browser's earlier subscriptions.
     for old in
@@ -54,6 +68,21 @@ pub(super) fn add(
         known.devices.insert(session, made.into());
     });
     Ok(CommandOutput::Object(made))
+}
+
+/// The session's working contact method, if the browser has replaced its subscription. Updating it keeps its rules.
+fn rotated_method(
+    draft: &Draft,
+    user: UserId,
+    session: TokenId,
+    new: &NewContactMethod,
+) -> Option<ContactMethodId> {
+    let id = *draft.state.sign_ins.get(&user)?.devices.get(&session)?;
+    let user = draft.state.users.get(&user)?;
+    let is_in_use = user.notification_rules.iter().any(|rule| rule.contact_method == id);
+    let is_known =
+        user.contact_methods.iter().any(|method| method.address.fingerprint == new.address.fingerprint);
+    (is_in_use && !is_known).then_some(id)
 }
 
 pub(super) fn remove(draft: &mut Draft, id: UserId, session: TokenId) -> Result<(), Rejection> {

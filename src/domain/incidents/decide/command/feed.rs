@@ -1,7 +1,8 @@
 //! Commands about iCalendar feeds.
 
 use super::check::{self, Errors};
-use crate::command::{CommandOutput, Rejection};
+use super::credentials;
+use crate::command::{Actor, CommandOutput, Rejection};
 use crate::id::FeedId;
 use crate::id::ObjectId;
 use crate::incidents::decide::draft::Draft;
@@ -11,9 +12,12 @@ use crate::schedule::{Feed, FeedScope, Schedule};
 use crate::team::Team;
 use crate::user::User;
 
+/// Boards and feeds of schedules.
 const FEEDS_MAX: usize = 10_000;
+/// Feeds of one user's shifts. Every user can create these, so they do not count against the shared limit.
+const FEEDS_PER_USER_MAX: usize = 50;
 
-pub(super) fn issue(draft: &mut Draft, new: &NewFeed) -> Result<CommandOutput, Rejection> {
+pub(super) fn issue(draft: &mut Draft, actor: Actor, new: &NewFeed) -> Result<CommandOutput, Rejection> {
     match new.of {
         FeedScope::User(user) => drop(check::find::<User>(draft, user)?),
         FeedScope::Schedule(schedule) => drop(check::find::<Schedule>(draft, schedule)?),
@@ -21,8 +25,21 @@ pub(super) fn issue(draft: &mut Draft, new: &NewFeed) -> Result<CommandOutput, R
     }
     let mut errors = Errors::default();
     errors.new_secret::<Feed>(draft, &new.sha256);
-    errors.room::<Feed>(draft, FEEDS_MAX);
+    if let FeedScope::User(user) = new.of {
+        errors.unless(draft.state.feeds.referrers(user).count() < FEEDS_PER_USER_MAX, || {
+            format!("this user already has {FEEDS_PER_USER_MAX} feeds: delete some first")
+        });
+    } else {
+        let shared = draft.state.feeds.values().filter(|feed| !matches!(feed.of, FeedScope::User(_)));
+        errors.unless(shared.count() < FEEDS_MAX, || {
+            format!("there are already {FEEDS_MAX} feeds: delete some first")
+        });
+    }
     errors.into_invalid()?;
+    let origin = credentials::origin(draft, actor)?;
+    if origin.is_some_and(|origin| origin.expires_at.is_some()) {
+        credentials::check_limits_can_be_stored(draft)?;
+    }
     let object = check::next_object_id(draft)?;
     let sha256 = new.sha256.clone();
     draft.emit(Fact::FeedIssued(Feed {
@@ -30,6 +47,7 @@ pub(super) fn issue(draft: &mut Draft, new: &NewFeed) -> Result<CommandOutput, R
         sha256,
         of: new.of,
         created_at: draft.now,
+        origin: origin.filter(|_| draft.state.has_format_7()),
     }));
     Ok(CommandOutput::Object(object))
 }

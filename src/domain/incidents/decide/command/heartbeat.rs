@@ -20,13 +20,13 @@ const YEAR: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 pub(super) fn create(draft: &mut Draft, new: &NewHeartbeat) -> Result<CommandOutput, Rejection> {
     let service = check::find::<Service>(draft, new.service)?.id;
     let mut errors = Errors::default();
-    errors.unless(new.fields.name.is_some(), || "name cannot be empty: give the heartbeat a name".to_owned());
+    errors.unless(new.fields.name.is_some(), || "name cannot be empty".to_owned());
     errors.unless(new.fields.period.is_some() || new.fields.cron.is_some(), || {
-        "period cannot be empty: give the number of seconds between two pings".to_owned()
+        "period cannot be empty: specify the number of seconds between pings".to_owned()
     });
     errors.room::<Heartbeat>(draft, HEARTBEATS_MAX);
     errors.unless(!draft.state.heartbeat_keys.contains_key(&new.key), || {
-        "key is in use already: generate another one".to_owned()
+        "key is already in use: generate a new one".to_owned()
     });
     errors.into_invalid()?;
     check_change(draft, None, &new.fields)?;
@@ -104,7 +104,7 @@ fn check_change(draft: &Draft, id: Option<HeartbeatId>, change: &HeartbeatChange
     }
     if let Some(cron) = &change.cron {
         check::time_zone(&cron.time_zone, &mut errors);
-        errors.unless(change.period.is_none(), || "period and cron exclude each other: give one".to_owned());
+        errors.unless(change.period.is_none(), || "period and cron are mutually exclusive".to_owned());
         if let Err(error) = cron.check(draft.now) {
             errors.add(error);
         }

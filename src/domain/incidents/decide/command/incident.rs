@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::check::{self, Errors};
-use super::notes::NOTE_MAX;
+use super::notes::{NOTE_MAX, NOTES_MAX};
 use crate::command::{CommandOutput, IncidentChange, NewIncident, Rejection, StatusChange};
 use crate::event::ellipsis;
 use crate::id::{IncidentNumber, PolicyId, UserId};
 use crate::incident::{Agent, EscalateReason, Incident, ResolveReason, UnacknowledgeReason};
 use crate::incidents::decide::draft::Draft;
-use crate::incidents::decide::{acknowledgement, escalation, event, urgency};
+use crate::incidents::decide::{acknowledgement, escalation, event, manual_page, urgency};
 use crate::incidents::fact::{Cause, Fact, IncidentOpened};
 use crate::policy::EscalationPolicy;
 use crate::purpose::Purpose;
@@ -27,14 +27,27 @@ pub(super) const CHANGES_MAX: usize = 500;
 const RESOLVED_MAX: u64 = 1_000;
 
 pub(super) fn create(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<CommandOutput, Rejection> {
+    let number = open(draft, by, new)?;
+    page_first(draft, by, number, new);
+    Ok(CommandOutput::Incident(number))
+}
+
+pub(super) fn send_page(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<CommandOutput, Rejection> {
+    let number = open(draft, by, new)?;
+    draft.emit(Fact::ManualPageOpened { number, at: draft.now });
+    page_first(draft, by, number, new);
+    Ok(CommandOutput::Incident(number))
+}
+
+fn open(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<IncidentNumber, Rejection> {
     let service = check::find::<Service>(draft, new.service)?;
     let mut errors = Errors::default();
     errors.required_text("title", &new.title, TITLE_MAX);
     errors.unless(!service.disabled, || {
-        format!("service `{}` is disabled: enable it to open incidents on it", service.name)
+        format!("service `{}` is disabled: enable it before opening an incident", service.name)
     });
     errors.unless(new.assignees.is_empty() || new.policy.is_none(), || {
-        "assignments and an escalation policy exclude each other: give one of them".to_owned()
+        "specify either assignments or an escalation policy, not both".to_owned()
     });
     if let Some(key) = &new.incident_key {
         errors.required_text("incident_key", key.as_str(), KEY_MAX);
@@ -45,6 +58,9 @@ pub(super) fn create(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<
         }
     }
     check_assignees(draft, &new.assignees, &mut errors);
+    if let Some(bridge) = &new.conference_bridge {
+        bridge.check(&mut errors);
+    }
     errors.into_invalid()?;
     let policy = check::find::<EscalationPolicy>(draft, new.policy.unwrap_or(service.escalation_policy))?.id;
     let (number, at) = (draft.next_incident_number(), draft.now);
@@ -58,18 +74,23 @@ pub(super) fn create(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<
     };
     let opened = IncidentOpened { policy, ..event::new_incident(draft, &service, urgency, cause) };
     draft.emit(Fact::IncidentOpened(Box::new(opened)));
+    if new.conference_bridge.is_some() {
+        draft.emit(Fact::ConferenceBridgeChanged { number, by, bridge: new.conference_bridge.clone(), at });
+    }
+    Ok(number)
+}
+
+fn page_first(draft: &mut Draft, by: Agent, number: IncidentNumber, new: &NewIncident) {
     if new.assignees.is_empty() {
-        let service = Agent::Service(service.id);
-        escalation::enter_level(draft, number, 1, 0, EscalateReason::Opened, service);
+        escalation::enter_level(draft, number, 1, 0, EscalateReason::Opened, Agent::Service(new.service));
     } else {
         assign(draft, by, number, &new.assignees);
     }
-    Ok(CommandOutput::Incident(number))
 }
 
 fn check_assignees(draft: &Draft, users: &[UserId], errors: &mut Errors) {
     errors.unless(users.len() <= ASSIGNEES_MAX, || {
-        format!("{} assignees: at most {ASSIGNEES_MAX} are allowed", users.len())
+        format!("too many assignees: {} (maximum {ASSIGNEES_MAX})", users.len())
     });
     for user in users {
         errors.exists::<User>(draft, "assignments", *user);
@@ -80,6 +101,7 @@ pub(super) fn assign(draft: &mut Draft, by: Agent, number: IncidentNumber, users
     let mut seen = BTreeSet::new();
     let users: Vec<_> = users.iter().copied().filter(|user| seen.insert(*user)).collect();
     draft.emit(Fact::IncidentAssigned { number, by, users, at: draft.now });
+    manual_page::start(draft, number);
     draft.page_later(number, Purpose::Reassigned);
 }
 
@@ -91,7 +113,9 @@ pub(super) fn update(
 ) -> Result<CommandOutput, Rejection> {
     if changes.len() > CHANGES_MAX {
         let given = changes.len();
-        return Err(check::invalid(format!("{given} incidents at once: at most {CHANGES_MAX} are allowed")));
+        return Err(check::invalid(format!(
+            "too many incidents in one request: {given} (maximum {CHANGES_MAX})"
+        )));
     }
     for change in changes {
         let incident = check::incident(draft, change.number)?;
@@ -104,6 +128,9 @@ pub(super) fn update(
         }
         validate(draft, &incident, change)?;
         change_fields(draft, by, &incident, change);
+        if let Some(lead) = change.lead {
+            super::lead::set(draft, by, change.number, lead)?;
+        }
         reassign(draft, by, &incident, change);
         change_status(draft, by, change);
     }
@@ -121,20 +148,26 @@ fn validate(draft: &Draft, incident: &Incident, change: &IncidentChange) -> Resu
     if let Some(title) = &change.title {
         errors.required_text("title", title, TITLE_MAX);
     }
+    if let Some(Some(bridge)) = &change.conference_bridge {
+        bridge.check(&mut errors);
+    }
     if let Some(assignees) = &change.assignees {
         errors.unless(!assignees.is_empty(), || {
             "assignments cannot be empty: an open incident needs at least one assignee".to_owned()
         });
         errors.unless(change.policy.is_none() && change.escalation_level.is_none(), || {
-            "assignments exclude an escalation policy and an escalation level: give one of them".to_owned()
+            "assignments cannot be combined with an escalation policy or an escalation level".to_owned()
         });
         check_assignees(draft, assignees, &mut errors);
     }
     if let Some(resolution) = &change.resolution {
         errors.unless(change.status == Some(StatusChange::Resolved), || {
-            "a resolution needs the status `resolved`".to_owned()
+            "a resolution note can only be added when the status is `resolved`".to_owned()
         });
         errors.text("resolution", resolution, NOTE_MAX);
+        errors.unless(incident.accepts_notes(), || {
+            format!("incident #{} already has {NOTES_MAX} notes: resolve it without a note", incident.number)
+        });
     }
     errors.into_invalid()?;
     let policy = check::find::<EscalationPolicy>(draft, change.policy.unwrap_or(incident.policy))?;
@@ -142,8 +175,16 @@ fn validate(draft: &Draft, incident: &Incident, change: &IncidentChange) -> Resu
         && !(1..=policy.rules.len()).contains(&usize::from(level))
     {
         let (name, levels) = (&policy.name, policy.rules.len());
+        let is_at_last =
+            policy.id == incident.policy && usize::from(draft.state.escalation_level(incident)) == levels;
+        if is_at_last && usize::from(level) == levels + 1 {
+            return Err(check::invalid(format!(
+                "incident #{} is already at the last level of escalation policy `{name}`",
+                incident.number
+            )));
+        }
         return Err(check::invalid(format!(
-            "escalation_level is {level}: escalation policy `{name}` has the levels 1 to {levels}"
+            "invalid escalation_level {level}: escalation policy `{name}` has levels 1 to {levels}"
         )));
     }
     Ok(())
@@ -153,6 +194,11 @@ fn change_fields(draft: &mut Draft, by: Agent, incident: &Incident, change: &Inc
     let (number, at) = (incident.number, draft.now);
     if let Some(title) = change.title.as_ref().map(event::one_line).filter(|title| *title != incident.title) {
         draft.emit(Fact::TitleChanged { number, by, title, at });
+    }
+    if let Some(bridge) =
+        change.conference_bridge.clone().filter(|bridge| *bridge != incident.conference_bridge)
+    {
+        draft.emit(Fact::ConferenceBridgeChanged { number, by, bridge, at });
     }
     if let Some(new) = change.urgency {
         urgency::change(draft, number, by, new);
@@ -215,7 +261,7 @@ pub(super) fn resolve_alerts(
         };
         if let Some(place) = alert.moved {
             return Err(check::invalid(format!(
-                "alert {index} of incident #{number} is in incident #{} now, by a merge",
+                "alert {index} of incident #{number} was merged into incident #{}",
                 place.number
             )));
         }
@@ -234,7 +280,7 @@ pub(super) fn resolve_all(draft: &mut Draft, by: Agent, service: &Service) -> Re
     errors.unless(count <= RESOLVED_MAX, || {
         let name = &service.name;
         format!(
-            "service `{name}` has {count} open incidents: resolve them first, until {RESOLVED_MAX} are left"
+            "service `{name}` has {count} open incidents: resolve some first, so that at most {RESOLVED_MAX} remain"
         )
     });
     errors.into_in_use()?;

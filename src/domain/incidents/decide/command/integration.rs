@@ -8,7 +8,7 @@ use pd_base::integration::settings::Settings;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::command::{CommandOutput, NewIntegration, Rejection};
-use crate::id::{IntegrationId, ServiceId};
+use crate::id::{IntegrationId, ObjectId, ServiceId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::service::{FormerKey, Integration, IntegrationSetup, RoutingKey, Service};
@@ -30,10 +30,10 @@ pub(super) fn create(
     let mut errors = Errors::default();
     errors.required_text("type", &new.kind, LABEL_MAX);
     errors.unless(service.integrations.len() < INTEGRATIONS_MAX, || {
-        format!("a service has at most {INTEGRATIONS_MAX} integrations: remove one first")
+        format!("a service can have at most {INTEGRATIONS_MAX} integrations: remove one first")
     });
     errors.unless(!draft.state.routing_keys.contains_key(&new.routing_key), || {
-        "integration_key is in use already: generate another one".to_owned()
+        "integration_key is already in use: generate a new one".to_owned()
     });
     errors.into_invalid()?;
     let object = check::next_object_id(draft)?;
@@ -65,6 +65,18 @@ pub(super) fn update(
     Ok(CommandOutput::Changed)
 }
 
+/// The integration keeps its type.
+pub(super) fn set_vendor(
+    draft: &mut Draft,
+    service: ServiceId,
+    id: IntegrationId,
+    vendor: ObjectId,
+) -> Result<(), Rejection> {
+    let service = check::find::<Service>(draft, service)?;
+    let old = service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
+    save(draft, &service, Integration { vendor: Some(vendor), ..old.clone() }, &IntegrationSetup::default())
+}
+
 pub(super) fn replace_key(
     draft: &mut Draft,
     service: ServiceId,
@@ -82,12 +94,13 @@ pub(super) fn replace_key(
         former_keys.remove(0);
     }
     let mut errors = Errors::default();
-    errors.unless(overlap <= OVERLAP_MAX, || "overlap: it is at most 90 days".to_owned());
+    errors.unless(overlap <= OVERLAP_MAX, || "overlap cannot exceed 90 days".to_owned());
     errors.unless(!draft.state.routing_keys.contains_key(&routing_key), || {
-        "integration_key is in use already: generate another one".to_owned()
+        "integration_key is already in use: generate a new one".to_owned()
     });
     errors.unless(former_keys.len() <= FORMER_KEYS_MAX, || {
-        format!("{FORMER_KEYS_MAX} former keys work or have ended within the last hour: wait, or delete the integration")
+        format!("{FORMER_KEYS_MAX} previous keys are still valid or expired within the last hour: try again later, \
+             or delete the integration")
     });
     errors.into_invalid()?;
     let integration = Box::new(Integration { routing_key, former_keys, ..old.clone() });
@@ -131,26 +144,24 @@ fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), R
     errors.required_text("name", &new.name, LABEL_MAX);
     let for_mail = Settings { templates: None, responders: None, ..(*new.settings).clone() };
     for (is_fine, what, kinds) in [
-        (for_mail.is_empty() || kind == IntegrationKind::Email, "settings for mail", "email"),
+        (for_mail.is_empty() || kind == IntegrationKind::Email, "email settings", "email"),
         (new.settings.templates.is_none() || kind == IntegrationKind::Webhook, "templates", "webhook"),
         (new.settings.responders.is_none() || kind == IntegrationKind::Opsgenie, "responders", "opsgenie"),
         (new.secret.is_none() || kind.can_sign(), "secrets", "grafana, sentry or github"),
     ] {
-        errors.unless(is_fine, || {
-            format!("{what} are for integrations of the kind {kinds}, not {}", kind.name())
-        });
+        errors.unless(is_fine, || format!("{what} apply only to {kinds} integrations, not {}", kind.name()));
     }
     if let Some(address) = new.mail_address() {
         let owner = draft.state.mail_addresses.get(&address);
         errors.unless(owner.is_none_or(|key| *key == new.routing_key), || {
-            format!("integration_email: another integration has `{address}`: choose another address")
+            format!("integration_email: `{address}` is already used by another integration")
         });
     }
     let all = service.integrations.iter().filter(|it| it.id != new.id).chain([new]);
     let bytes: usize = all.filter_map(|it| serde_json::to_vec(&it.settings).ok()).map(|it| it.len()).sum();
     errors.unless(bytes <= SETTINGS_BYTES_MAX, || {
         format!(
-            "the settings of a service's integrations may have {SETTINGS_BYTES_MAX} bytes: remove some rules"
+            "a service's integration settings cannot exceed {SETTINGS_BYTES_MAX} bytes in total: remove some rules"
         )
     });
     errors.into_invalid()

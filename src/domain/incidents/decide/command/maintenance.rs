@@ -39,14 +39,14 @@ pub(super) fn create(
     let mut errors = Errors::default();
     let open = draft.state.window_ends.range((now, MaintenanceWindowId::from(crate::id::ObjectId::FIRST))..);
     errors.unless(open.count() < WINDOWS_MAX, || {
-        format!("there are {WINDOWS_MAX} maintenance windows: remove one first")
+        format!("there are already {WINDOWS_MAX} maintenance windows: delete one first")
     });
     let services = change.services.as_ref().is_some_and(|services| !services.is_empty());
     errors.unless(services || matches!(change.condition, Some(Some(_))), || {
-        "services cannot be empty: name the services, or give a condition that says which alerts are meant".to_owned()
+        "services cannot be empty: list the services, or add a condition that selects alerts".to_owned()
     });
     errors.unless(change.end.is_some() || matches!(change.weekly, Some(Some(_))), || {
-        "end_time cannot be empty: give the end of the window, or a recurrence".to_owned()
+        "end_time cannot be empty: specify an end time, or set `recurrence`".to_owned()
     });
     errors.into_invalid()?;
     let window = apply_change(draft, bare, change)?;
@@ -61,7 +61,7 @@ pub(super) fn update(
 ) -> Result<CommandOutput, Rejection> {
     let old = check::find::<MaintenanceWindow>(draft, id)?;
     if old.is_past(draft.now) {
-        return Err(check::invalid("the maintenance window is over: create another one"));
+        return Err(check::invalid("the maintenance window has ended: create a new one"));
     }
     let new = apply_change(draft, (*old).clone(), change)?;
     if new != *old {
@@ -101,7 +101,7 @@ fn apply_change(
         let from = if from <= draft.now { draft.now.minus(WEEKLY_DURATION_MAX) } else { from };
         let next = weekly.next(draft.now, from);
         (window.start, window.end) = next.ok_or_else(|| {
-            check::invalid("recurrence.until: the window would never open before then: give a later time")
+            check::invalid("recurrence.until is before the first occurrence: choose a later time")
         })?;
     }
     Ok(window)
@@ -109,7 +109,7 @@ fn apply_change(
 
 fn check_services(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors) {
     errors.unless(window.services.len() <= SERVICES_MAX, || {
-        format!("services: {} of them: at most {SERVICES_MAX} are allowed", window.services.len())
+        format!("too many services: {} (maximum {SERVICES_MAX})", window.services.len())
     });
     errors.unless(!window.services.is_empty() || window.condition.is_some(), || {
         "services cannot be empty without a condition: that would silence everything".to_owned()
@@ -121,11 +121,9 @@ fn check_services(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors
 
 fn check_times(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors) {
     errors.unless(window.end > window.start, || {
-        format!("end_time is {}: it must be after start_time, which is {}", window.end, window.start)
+        format!("end_time ({}) must be after start_time ({})", window.end, window.start)
     });
-    errors.unless(window.end > draft.now, || {
-        format!("end_time is {}: it is over already, so nothing would be held back", window.end)
-    });
+    errors.unless(window.end > draft.now, || format!("end_time ({}) is in the past", window.end));
     errors.unless(window.end.since(window.start) <= LENGTH_MAX, || {
         "end_time is more than a year after start_time: disable the service instead".to_owned()
     });
@@ -134,14 +132,14 @@ fn check_times(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors) {
 fn check_weekly(weekly: &Weekly, errors: &mut Errors) {
     errors.unless(Zone::named(&weekly.time_zone).is_some(), || {
         format!(
-            "recurrence.time_zone: `{}` is no time zone: give one such as Europe/Berlin",
+            "recurrence.time_zone: unknown time zone `{}`; use a name such as Europe/Berlin",
             weekly.time_zone
         )
     });
     let days = !weekly.days.is_empty() && weekly.days.iter().all(|day| (1..=7).contains(day));
-    errors.unless(days, || "recurrence.days_of_week: give 1 (Monday) to 7 (Sunday)".to_owned());
+    errors.unless(days, || "recurrence.days_of_week must be days from 1 (Monday) to 7 (Sunday)".to_owned());
     errors.unless(weekly.minute < 24 * 60, || {
-        "recurrence.start_time_of_day: give a time from 00:00 to 23:59".to_owned()
+        "recurrence.start_time_of_day must be between 00:00 and 23:59".to_owned()
     });
     errors.duration(
         "recurrence.duration_seconds",
@@ -155,7 +153,8 @@ fn check_weekly(weekly: &Weekly, errors: &mut Errors) {
 pub(super) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandOutput, Rejection> {
     let old = check::find::<MaintenanceWindow>(draft, id)?;
     if !old.is_running(draft.now) {
-        let when = if old.start > draft.now { "has not begun: delete it instead" } else { "is over already" };
+        let when =
+            if old.start > draft.now { "has not started: delete it instead" } else { "has already ended" };
         return Err(check::invalid(format!("the maintenance window {when}")));
     }
     let mut new = (*old).clone();
@@ -174,7 +173,7 @@ pub(super) fn delete(draft: &mut Draft, id: MaintenanceWindowId) -> Result<Comma
     let old = check::find::<MaintenanceWindow>(draft, id)?;
     let at = draft.now;
     if old.is_past(at) {
-        return Err(check::invalid("the maintenance window is over: past ones cannot be deleted"));
+        return Err(check::invalid("cannot delete a maintenance window that has already ended"));
     }
     if old.is_running(at) && old.start < at {
         let ended = MaintenanceWindow { end: at, weekly: None, ..(*old).clone() };

@@ -3,6 +3,7 @@
 mod administrators;
 mod alert_update;
 mod answer;
+mod archived;
 mod audit;
 mod away;
 mod bootstrap;
@@ -11,12 +12,15 @@ mod check;
 mod configure;
 mod contact_method;
 mod cover;
+mod credentials;
+mod dependency;
 mod device;
 mod feed;
 mod forward;
 mod heartbeat;
 mod incident;
 mod integration;
+mod lead;
 mod maintenance;
 mod merge;
 mod notes;
@@ -35,6 +39,8 @@ mod secrets;
 mod service;
 mod sign_in;
 mod snooze;
+mod status_update;
+mod tag;
 mod team;
 mod token;
 mod undo;
@@ -45,14 +51,16 @@ use std::sync::Arc;
 
 pub use administrators::keeps_administrator;
 pub(super) use alert_update::update_alert;
+pub use archived::{AmendedIncident, amend_archived};
 pub(super) use configure::dry_run;
 pub(super) use maintenance::process_due_windows;
 pub(super) use schedule::preview;
+pub(super) use token::revoke as revoke_token;
 
 use pd_base::mutants::{self, Mutant};
 
 use super::draft::Draft;
-use super::{handover, moved_shifts};
+use super::{handover, history, moved_shifts};
 use crate::action::ActionKind;
 use crate::activity::Activity;
 use crate::command::{Actor, Command, CommandOutput, CommandResult, Operation, Rejection};
@@ -74,6 +82,7 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
     let checkpoint = draft.savepoint();
     let done = execute(draft, command).and_then(|done| {
         administrators::check_since(draft, &checkpoint, command.actor)?;
+        credentials::check_since(draft, &checkpoint, command.actor)?;
         object::check_references(draft, &checkpoint).map(|()| done)
     });
     let verdict = match done {
@@ -82,6 +91,7 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
         }
         Ok(done) => {
             draft.merge_team_facts(&checkpoint);
+            history::keep_past(draft, &checkpoint);
             handover::recheck(draft, &checkpoint);
             if !matches!(command.operation, Operation::ImportOverride { .. }) {
                 moved_shifts::tell(draft, checkpoint.state(), command.actor.user);
@@ -118,7 +128,9 @@ fn scoped_key(actor: Actor, key: &str) -> Arc<str> {
 fn enable_format(draft: &mut Draft, format: u16) -> Result<CommandOutput, Rejection> {
     if format > format::NEWEST {
         let newest = format::NEWEST;
-        return Err(check::invalid(format!("this release writes the formats up to {newest}, not {format}")));
+        return Err(check::invalid(format!(
+            "this release supports storage formats up to {newest}, not {format}"
+        )));
     }
     // The draft is already in the previous format, so only the newest one can be higher.
     if format > draft.state.format {
@@ -130,6 +142,12 @@ fn enable_format(draft: &mut Draft, format: u16) -> Result<CommandOutput, Reject
 fn record_activity(draft: &mut Draft, activity: &Activity) -> Result<CommandOutput, Rejection> {
     let mut activity = Box::new(activity.clone());
     activity.token_uses.retain(|(token, _)| draft.state.tokens.contains_key(token));
+    for (heartbeat, at) in std::mem::take(&mut activity.rejected_pings) {
+        super::heartbeat::rejected_ping(draft, heartbeat, at);
+    }
+    for report in std::mem::take(&mut activity.outage_pages) {
+        super::outage_pages::record(draft, &report);
+    }
     draft.emit(Fact::ActivityRecorded(activity));
     Ok(CommandOutput::Changed)
 }
@@ -142,7 +160,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
     let (by, user) = (actor.agent(), actor.user);
     // Ids need the key that the bootstrap sets.
     if draft.state.account.is_none() && !matches!(operation, Operation::Bootstrap(_)) {
-        return Err(check::invalid("this installation has not been set up yet: set it up first"));
+        return Err(check::invalid("this installation has not been set up yet"));
     }
     format::check(operation.min_format(), draft.state.format)?;
     match operation {
@@ -152,6 +170,12 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::RenewUserKeys(keys) => secrets::renew_user_keys(draft, keys),
         Operation::CreateIncident(new) => {
             undo::act(draft, user, ActionKind::Open, Vec::new(), |draft| incident::create(draft, by, new))
+        }
+        Operation::SendPage(new) => {
+            undo::act(draft, user, ActionKind::Open, Vec::new(), |draft| incident::send_page(draft, by, new))
+        }
+        Operation::SendLateUpdate { update, recipients } => {
+            status_update::send_late(draft, update, recipients)
         }
         Operation::UpdateIncidents(changes) => {
             let (what, incidents) =
@@ -170,8 +194,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
             undo::act(draft, user, ActionKind::Snooze, incidents.clone(), snooze)
         }
         Operation::Merge { into, sources } => {
-            // An undo restores the target only if it was on hold.
-            let target = Some(*into).filter(|into| draft.state.held.contains(into));
+            let target = merge::wakes_target(&draft.state, *into, sources).then_some(*into);
             let incidents = sources.iter().copied().chain(target).collect();
             undo::act(draft, user, ActionKind::Merge, incidents, |draft| {
                 merge::merge(draft, by, *into, sources)
@@ -183,10 +206,10 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::CancelResponders { incident, users } => responders::cancel(draft, by, *incident, users),
         Operation::ReplyToRequest { incident, joined } => responders::reply(draft, by, *incident, *joined),
         Operation::ChangeSubscribers { incident, add, remove } => {
-            responders::change_subscribers(draft, by, *incident, add, remove)
+            status_update::change_subscribers(draft, by, *incident, add, remove)
         }
         Operation::UpdateStatus { incident, subject, message } => {
-            responders::update_status(draft, by, *incident, subject, message)
+            status_update::send(draft, by, *incident, subject, message)
         }
         Operation::Undo => undo::undo(draft, by),
         Operation::ResolveAlerts { incident, alerts } => {
@@ -236,12 +259,12 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::DeleteSchedule { id } => schedule::delete(draft, *id),
         Operation::CreateOverride { schedule, new } => undo_override::create(draft, user, *schedule, new),
         Operation::DeleteOverride { schedule, id } => undo_override::delete(draft, user, *schedule, *id),
-        Operation::IssueFeed(new) => feed::issue(draft, new),
+        Operation::IssueFeed(new) => feed::issue(draft, actor, new),
         Operation::RevokeFeed { id } => feed::revoke(draft, *id),
         Operation::CreateCalendar(change) => calendar::create(draft, change),
         Operation::UpdateCalendar { id, change } => calendar::update(draft, *id, change),
         Operation::DeleteCalendar { id } => calendar::delete(draft, *id),
-        Operation::IssueToken(new) => token::issue(draft, new, None),
+        Operation::IssueToken(new) => token::create(draft, actor, new),
         Operation::RevokeToken { id } => token::revoke(draft, *id),
         Operation::SetRules { scope, rules } => rules::set(draft, *scope, rules),
         Operation::CreateWindow(change) => maintenance::create(draft, by, change),
@@ -266,7 +289,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         }
         Operation::TestContactMethods { user } => contact_method::test(draft, *user),
         Operation::VerifyContactMethod { user, id, address } => {
-            contact_method::verify(draft, *user, *id, address)
+            contact_method::verify(draft, actor, *user, *id, address)
         }
         Operation::SwapShifts { schedule, overrides } => {
             undo_override::swap(draft, user, *schedule, overrides)
@@ -290,8 +313,8 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::ComeBack { user: who, span } => {
             undo::change_shifts(draft, user, |draft| away::come_back(draft, *who, *span))
         }
-        Operation::RecordCalendar { id, address, result } => {
-            calendar::record_reading(draft, *id, address, result)
+        Operation::RecordCalendar { id, address, result, details } => {
+            calendar::record_reading(draft, *id, address, result, details.as_deref())
         }
         Operation::AskForCover(offer) => undo::change_shifts(draft, user, |draft| cover::ask(draft, offer)),
         Operation::AcceptCover { number } => {
@@ -301,7 +324,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::LeaveHandoffNote { schedule, text } => schedule::leave_note(draft, by, *schedule, text),
         Operation::ReportWeek { user, report } => preferences::report_week(draft, *user, report),
         Operation::IssueCode { user: whose, nonce, kind } => {
-            sign_in::issue(draft, user, *whose, *nonce, *kind)
+            sign_in::issue(draft, actor, *whose, *nonce, *kind)
         }
         Operation::CountWrongCode { user } => sign_in::count_wrong(draft, *user),
         Operation::SignInByCode { user, nonce, proof, session } => {
@@ -318,6 +341,11 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
             })
         }
         Operation::AddDevice { session, method } => device::add(draft, *session, method),
+        Operation::RevokeDevices { user } => credentials::revoke_devices(draft, actor, *user),
+        Operation::UnlinkIdentity { user } => sign_in::unlink(draft, *user),
+        Operation::AddDependencies(dependencies) => dependency::add(draft, dependencies),
+        Operation::RemoveDependencies(dependencies) => dependency::remove(draft, dependencies),
+        Operation::ChangeTags(change) => tag::change(draft, change),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn add_note(
     errors.required_text("content", content, NOTE_MAX);
     let notes = count_entries(&incident, |what| matches!(what, LogEntryKind::Annotated { .. }));
     errors.unless(notes < NOTES_MAX, || {
-        format!("incident #{number} has {notes} notes: at most {NOTES_MAX} are allowed")
+        format!("incident #{number} already has {notes} notes (maximum {NOTES_MAX})")
     });
     errors.into_invalid()?;
     let index = incident.log_entries_total();
@@ -90,8 +90,8 @@ fn own_note(draft: &Draft, actor: Actor, incident: &Incident, entry: u32) -> Res
         incident.log_entry(entry).filter(|found| matches!(found.what, LogEntryKind::Annotated { .. }));
     let found = found.ok_or_else(|| check::not_found("note", entry_name(entry, incident.number)))?;
     let token = actor.token.map(|id| draft.state.tokens.get(&id));
-    let token_administers = token
-        .is_none_or(|known| known.is_some_and(|it| Access::current(&draft.state, it) == Access::Administer));
+    let token_administers =
+        token.is_none_or(|known| known.is_some_and(|it| it.access(&draft.state) == Access::Administer));
     let role = actor.user.map(|id| draft.state.users.get(&id).map(|user| user.role));
     let is_admin = token_administers && matches!(role, None | Some(Some(Role::Owner | Role::Admin)));
     // Every token of the account can name any user, which does not make it the author.
@@ -99,7 +99,7 @@ fn own_note(draft: &Draft, actor: Actor, incident: &Incident, entry: u32) -> Res
     if is_admin || (is_proven && found.agent == actor.agent()) {
         Ok(found.clone())
     } else {
-        Err(check::invalid("only its author or an admin may change this note"))
+        Err(check::invalid("only the author or an admin can change this note"))
     }
 }
 
@@ -120,12 +120,12 @@ pub(super) fn add_link(
     let host = href.strip_prefix("https://").or_else(|| href.strip_prefix("http://"));
     let plain = !href.contains(|c: char| c.is_whitespace() || c.is_control());
     errors.unless(plain && host.is_some_and(|host| !host.is_empty()), || {
-        "href must be an address that begins with http:// or https://, without spaces".to_owned()
+        "href must be an http:// or https:// URL without spaces".to_owned()
     });
     errors.text("text", text, LABEL_MAX);
     let links = count_entries(&incident, |what| matches!(what, LogEntryKind::Linked { .. }));
     errors.unless(links < LINKS_MAX, || {
-        format!("incident #{number} has {links} links: at most {LINKS_MAX} are allowed")
+        format!("incident #{number} already has {links} links (maximum {LINKS_MAX})")
     });
     errors.into_invalid()?;
     let known = |entry: &LogEntry| matches!(&entry.what, LogEntryKind::Linked { href: h, text: t } if h == href && t == text);

@@ -23,7 +23,7 @@ pub(super) fn create(
     let rule = rule(NotificationRuleId::from(object), fields);
     let mut errors = Errors::default();
     errors.unless(user.notification_rules.len() < RULES_MAX, || {
-        format!("a user has at most {RULES_MAX} notification rules: remove one first")
+        format!("a user can have at most {RULES_MAX} notification rules: remove one first")
     });
     check_rule(&user, &rule, &mut errors);
     errors.into_invalid()?;
@@ -76,18 +76,18 @@ fn check_rule(user: &User, rule: &NotificationRule, errors: &mut Errors) {
     match rule.on {
         Occasion::Page => errors.duration("start_delay", rule.delay, Duration::ZERO, DELAY_MAX),
         Occasion::Acknowledged | Occasion::Resolved => errors.unless(rule.delay.is_zero(), || {
-            "a change of status is told at once: leave the delay out".to_owned()
+            "status change notifications are sent immediately: omit the delay".to_owned()
         }),
         Occasion::ShiftStart | Occasion::ShiftEnd | Occasion::Handoff => {
             errors.duration("the time before the handoff", rule.delay, Duration::ZERO, ADVANCE_MAX);
         }
     }
     errors.unless(user.contact_method(rule.contact_method).is_some(), || {
-        format!("user `{}` has no contact method with the id {}", user.name, rule.contact_method)
+        format!("user `{}` has no contact method with ID {}", user.name, rule.contact_method)
     });
     let mut others = user.notification_rules.iter().filter(|other| other.id != rule.id);
     let twice = others.any(|other| other.fields() == rule.fields());
     errors.unless(!twice, || {
-        "the user has a notification rule with this urgency, delay and contact method already".to_owned()
+        "the user already has a notification rule with this urgency, delay and contact method".to_owned()
     });
 }

@@ -32,18 +32,18 @@ pub(super) fn save(
     if let Some(table) = state.table(kind) {
         let max = new.count_max();
         errors.unless(old.is_some() || table.count() < max, || {
-            format!("there are {max} {} already: delete some first", names.plural)
+            format!("the limit of {max} {} has been reached: delete some first", names.plural)
         });
         let taken = new.unique_key().and_then(|key| table.id_by_unique_key(key));
         if let Some(taken) = taken.filter(|taken| *taken != new_id) {
-            errors.add(format!("there is such a {} already, with the id {taken}", names.label));
+            errors.add(format!("this {} already exists with ID {taken}", names.label));
         }
     }
     errors.into_invalid()?;
     let mut errors = Errors::default();
     for id in new.references() {
         let exists = Kind::ALL.iter().any(|kind| state.object(*kind, id).is_some());
-        errors.unless(exists, || format!("there is no object with the id {id}: name one that exists"));
+        errors.unless(exists, || format!("object {id} not found"));
     }
     errors.into_invalid()?;
     if old.is_none_or(|old| old.to_json() != new.to_json()) {
@@ -74,18 +74,21 @@ pub(super) fn delete(draft: &mut Draft, kind: Kind, id: ObjectId) -> Result<Comm
     Ok(CommandOutput::Changed)
 }
 
+/// The object that a file refers to: by its unique key if it has one, else by name.
+pub(super) fn find_by_name(draft: &Draft, (kind, name): &(Kind, Arc<str>)) -> Result<ObjectId, Rejection> {
+    let table = draft.state.table(*kind);
+    let by_name = |table: &dyn AnyTable| table.ids_by_name(name).first().copied();
+    let known = table.and_then(|table| table.id_by_unique_key(name).or_else(|| by_name(table)));
+    known.ok_or_else(|| {
+        let label = kind.names().label;
+        check::invalid(format!("{label} `{name}` not found: use an existing one, or create it"))
+    })
+}
+
 /// Applies a desired object.
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredObject) -> Result<(), Rejection> {
-    let id = |(kind, name): &(Kind, Arc<str>)| {
-        let table = draft.state.table(*kind);
-        let by_name = |table: &dyn AnyTable| table.ids_by_name(name).first().copied();
-        let known = table.and_then(|table| table.id_by_unique_key(name).or_else(|| by_name(table)));
-        known.ok_or_else(|| {
-            let label = kind.names().label;
-            check::invalid(format!("there is no {label} `{name}`: name one that exists, or create it, too"))
-        })
-    };
-    let ids: Vec<ObjectId> = wanted.references.iter().map(id).collect::<Result<_, _>>()?;
+    let ids = wanted.references.iter().map(|named| find_by_name(draft, named));
+    let ids: Vec<ObjectId> = ids.collect::<Result<_, _>>()?;
     let object = wanted.object.get().with_references(&ids);
     let table = draft.state.table(object.get().kind());
     let known = table.and_then(|table| table.ids_by_name(object.get().name()).get(wanted.nth).copied());
@@ -97,13 +100,14 @@ pub(super) fn check_references(draft: &Draft, before: &Savepoint) -> Result<(), 
     let (old, new) = (before.state(), &draft.state);
     let mut errors = Errors::default();
     for (kind, id) in new.changed_objects(old).filter(|(kind, id)| new.object(*kind, *id).is_none()) {
-        for referrer in Kind::ALL.iter().flat_map(|kind| new.stored(*kind)) {
-            let referrer = referrer.get();
-            errors.unless(!referrer.references().contains(&id), || {
-                let name = old.object(kind, id).map(|object| object.name()).unwrap_or_default();
-                let (label, its) = (kind.names().label, referrer.kind().names().label);
-                format!("{label} `{name}` can't be deleted as {its} `{}` refers to it", referrer.name())
-            });
+        let name = old.object(kind, id).map(|object| object.name()).unwrap_or_default();
+        for other in Kind::ALL.iter().copied().filter(|other| new.stored(*other).next().is_some()) {
+            let (label, its) = (kind.names().label, other.names().label);
+            for referrer in new.table(other).map(|table| table.referrer_names(id)).unwrap_or_default() {
+                errors.add(format!(
+                    "{label} `{name}` can't be deleted because {its} `{referrer}` refers to it"
+                ));
+            }
         }
     }
     errors.into_in_use()

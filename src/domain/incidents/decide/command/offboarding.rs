@@ -1,7 +1,7 @@
 //! Hands the duties of a user over, and deletes the user.
 
 use super::check::{self, Errors};
-use super::{incident, overrides, rotation, user};
+use super::{incident, lead, overrides, rotation, user};
 use crate::command::{CommandOutput, Rejection};
 use crate::cover::may_respond;
 use crate::id::{EscalationRuleId, IncidentNumber, LayerId, OverrideId, PolicyId, ScheduleId, UserId};
@@ -14,6 +14,7 @@ use crate::offboarding::{Duty, duties};
 use crate::policy::{EscalationPolicy, Target};
 use crate::schedule::rotation::RotationChange;
 use crate::schedule::{Override, Schedule};
+use crate::team::Team;
 use crate::user::User;
 
 /// So that the facts fit into one journal entry.
@@ -33,6 +34,7 @@ pub(super) fn offboard(
     successors: &[(Duty, Option<UserId>)],
 ) -> Result<CommandOutput, Rejection> {
     check_successors(draft, from, successors)?;
+    leave_teams(draft, from);
     for &(duty, to) in successors {
         let succession = Succession { from, to };
         let notice = match duty {
@@ -46,12 +48,22 @@ pub(super) fn offboard(
                 level(draft, policy, id, succession).map(|()| Some(Notice::TookOverLevel(policy)))?
             }
             Duty::Incident(number) => open_incident(draft, by, number, succession).map(|()| None)?,
+            Duty::Lead(number) => lead::set(draft, by, number, to).map(|()| None)?,
         };
         if let Some((to, notice)) = to.zip(notice).filter(|(to, _)| by.user() != Some(*to)) {
             page::notify(draft, to, notice);
         }
     }
     user::delete(draft, from)
+}
+
+/// This comes first, or a level that pages one of the teams would assign incidents to the user again.
+fn leave_teams(draft: &mut Draft, user: UserId) {
+    let teams: Vec<Team> = draft.state.teams.referrers(user).map(|team| (**team).clone()).collect();
+    for mut team in teams {
+        team.members.retain(|member| member.user != user);
+        draft.emit(Fact::TeamSet(Box::new(team)));
+    }
 }
 
 fn check_successors(
@@ -61,20 +73,20 @@ fn check_successors(
 ) -> Result<(), Rejection> {
     let (name, mut errors) = (check::find::<User>(draft, from)?.name.clone(), Errors::default());
     let is_complete = successors.iter().map(|(duty, _)| *duty).eq(duties(&draft.state, from, draft.now));
-    errors.unless(is_complete, || format!("the duties of {name} have changed meanwhile: look at them again"));
+    errors.unless(is_complete, || format!("{name}'s duties have changed in the meantime: review them again"));
     errors.unless(successors.len() <= DUTIES_MAX, || {
         format!("{name} has more than {DUTIES_MAX} duties: reassign or resolve incidents first")
     });
     let is_fit = |to| to != from && may_respond(&draft.state, to) && page::is_reachable(&draft.state, to);
     errors.unless(successors.iter().all(|(_, to)| to.is_none_or(is_fit)), || {
-        "a successor must be another user, with a contact method and a role that may act on incidents"
+        "the successor must be a different user who has a contact method and permission to act on incidents"
             .to_owned()
     });
     errors.unless(
         successors
             .iter()
             .all(|(duty, to)| to.is_some() || !duty.needs_successor(&draft.state, from, draft.now)),
-        || format!("some duties are those of {name} alone: name who takes them over"),
+        || format!("{name} has on-call duties that nobody else covers: specify a successor"),
     );
     errors.into_invalid()
 }
@@ -123,12 +135,15 @@ fn level(
 ) -> Result<(), Rejection> {
     let mut policy = (*check::find::<EscalationPolicy>(draft, policy)?).clone();
     for rule in policy.rules.iter_mut().filter(|rule| rule.id == id) {
-        let to = to.map(Target::User).filter(|to| !rule.targets.contains(to));
-        rule.targets = rule
-            .targets
-            .iter()
-            .filter_map(|it| if *it == Target::User(from) { to } else { Some(*it) })
-            .collect();
+        let successor = to.map(Target::User).filter(|to| !rule.targets.contains(to));
+        match rule.targets.iter().position(|target| *target == Target::User(from)) {
+            Some(index) => {
+                rule.targets.splice(index..index, successor);
+                rule.targets.retain(|target| *target != Target::User(from));
+            }
+            // The user was the last responder of the level's teams.
+            None => rule.targets.extend(successor),
+        }
     }
     draft.emit(Fact::PolicyUpdated(Box::new(policy)));
     Ok(())
@@ -149,16 +164,13 @@ fn open_incident(
         return Ok(());
     }
     acknowledgement::end_acknowledgement(draft, number, by, UnacknowledgeReason::Requested);
-    match to {
-        Some(to) => incident::assign(draft, by, number, &[to]),
-        None => {
-            let level = if incident.escalation.by_hand {
-                1
-            } else {
-                escalation::current_level(&draft.state, &incident)
-            };
-            escalation::enter_level(draft, number, level, 0, EscalateReason::Requested, by);
-        }
+    if let Some(to) = to.filter(|_| incident.escalation.by_hand) {
+        incident::assign(draft, by, number, &[others, vec![to]].concat());
+    } else {
+        // A manual assignment would pause the escalation, so the successor joins the level.
+        let level =
+            if incident.escalation.by_hand { 1 } else { escalation::current_level(&draft.state, &incident) };
+        escalation::enter_level_with(draft, number, level, 0, EscalateReason::Requested, by, to);
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use crate::id::{OverrideId, ScheduleId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::schedule::changes::NewOverride;
-use crate::schedule::{Override, Schedule};
+use crate::schedule::{Override, Schedule, Span};
 use crate::user::User;
 
 /// Maximum number of overrides of a schedule, including ended ones.
@@ -24,15 +24,22 @@ pub(super) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
     errors.exists::<User>(draft, "override.user", user);
     check_time("override.start", start, &mut errors);
     check_time("override.end", end, &mut errors);
-    errors.unless(end > start, || "override.end is not after its start: give a later end".to_owned());
-    errors.unless(end > now, || {
-        "override.end is in the past: an override can only change what is still to come".to_owned()
-    });
+    errors.unless(end > start, || "override.end must be after override.start".to_owned());
+    errors
+        .unless(end > now, || "override.end is in the past: overrides cannot change past shifts".to_owned());
     let old = now.minus(ENDED_KEPT_FOR);
     errors.into_invalid()?;
     check_limit(&schedule, now)?;
     for entry in schedule.overrides.iter().filter(|entry| entry.end <= old) {
         draft.emit(Fact::OverrideRemoved { schedule: id, id: entry.id });
+    }
+    // Ended overrides cannot be deleted, so they must not block new ones. The shortest matters least to the history.
+    let kept = || schedule.overrides.iter().filter(|entry| entry.end > old);
+    if kept().count() >= OVERRIDES_MAX
+        && let Some(shortest) =
+            kept().filter(|entry| entry.end <= now).min_by_key(|entry| entry.end.since(entry.start))
+    {
+        draft.emit(Fact::OverrideRemoved { schedule: id, id: shortest.id });
     }
     let object = OverrideId::from(check::next_object_id(draft)?);
     // In whole seconds, as responses show it, so that a schedule read from this start shows nobody else first.
@@ -42,12 +49,21 @@ pub(super) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
     Ok(entry)
 }
 
+/// An override that already has the effect of `new`, so that repeating a request does not double it.
+pub(super) fn find_same(draft: &Draft, id: ScheduleId, new: &NewOverride) -> Option<OverrideId> {
+    let (overrides, now) = (&draft.state.schedules.get(&id)?.overrides, draft.now);
+    let remaining = |start: Timestamp, end| Span { start: start.max(now), end };
+    let wanted = remaining(new.start, new.end);
+    // The newest one wins, so an older one may have been overridden again.
+    let newest = overrides.iter().rfind(|entry| !entry.span().intersection(wanted).is_empty())?;
+    (newest.user == new.user && remaining(newest.start, newest.end) == wanted).then_some(newest.id)
+}
+
 /// Checks that there is room for another override.
 pub(super) fn check_limit(schedule: &Schedule, now: Timestamp) -> Result<(), Rejection> {
-    let old = now.minus(ENDED_KEPT_FOR);
     let mut errors = Errors::default();
-    errors.unless(schedule.overrides.iter().filter(|entry| entry.end > old).count() < OVERRIDES_MAX, || {
-        format!("the schedule has {OVERRIDES_MAX} overrides already: use a layer instead")
+    errors.unless(schedule.overrides.iter().filter(|entry| entry.end > now).count() < OVERRIDES_MAX, || {
+        format!("the schedule already has {OVERRIDES_MAX} overrides: use a layer instead")
     });
     errors.into_invalid()
 }
@@ -57,7 +73,7 @@ pub(super) fn delete(draft: &mut Draft, schedule: ScheduleId, id: OverrideId) ->
     let entry = known.overrides.iter().find(|entry| entry.id == id);
     let entry = entry.ok_or_else(|| check::not_found("override", id))?;
     if entry.end <= draft.now {
-        return Err(check::invalid("the override has ended already: the past cannot be changed"));
+        return Err(check::invalid("the override has already ended and cannot be changed"));
     }
     if entry.start >= draft.now {
         draft.emit(Fact::OverrideRemoved { schedule, id });

@@ -6,27 +6,32 @@ use std::time::Duration;
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::team::{self, TeamAsset};
 use crate::command::{CommandOutput, EscalationRuleFields, PolicyChange, Rejection};
-use crate::id::{EscalationRuleId, ObjectId, PolicyId};
+use crate::id::{EscalationRuleId, ObjectId, PolicyId, TeamId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
 use crate::policy::{EscalationPolicy, EscalationRule, Target};
 use crate::schedule::Schedule;
+use crate::team::Team;
 use crate::team_channel::TeamChannel;
 use crate::user::User;
 
 const LOOPS_MAX: u8 = 9;
 const RULES_MAX: usize = 20;
 const TARGETS_MAX: usize = 10;
+/// So that the pages of one level fit into a journal entry.
+const LEVEL_USERS_MAX: usize = 100;
 const DELAY_MIN: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 pub(super) fn create(draft: &mut Draft, change: &PolicyChange) -> Result<ObjectId, Rejection> {
     let mut errors = Errors::default();
-    errors.unless(change.name.is_some(), || "name cannot be empty: give the policy a name".to_owned());
+    errors.unless(change.name.is_some(), || "name cannot be empty".to_owned());
     errors.unless(change.rules.is_some(), || {
-        "escalation_rules cannot be empty: give at least one level".to_owned()
+        "escalation_rules cannot be empty: add at least one level".to_owned()
     });
     errors.into_invalid()?;
+    check::room::<EscalationPolicy>(draft)?;
     check_change(draft, None, change)?;
     let object = check::next_object_id(draft)?;
     let bare = EscalationPolicy {
@@ -102,12 +107,11 @@ fn check_change(draft: &Draft, id: Option<PolicyId>, change: &PolicyChange) -> R
         errors.text("description", text, TEXT_MAX);
     }
     if let Some(loops) = change.num_loops {
-        errors
-            .unless(loops <= LOOPS_MAX, || format!("num_loops is {loops}: at most {LOOPS_MAX} are allowed"));
+        errors.unless(loops <= LOOPS_MAX, || format!("num_loops must be at most {LOOPS_MAX} (got {loops})"));
     }
     if let Some(rules) = &change.rules {
         errors.unless((1..=RULES_MAX).contains(&rules.len()), || {
-            format!("{} escalation rules: give 1 to {RULES_MAX}", rules.len())
+            format!("a policy must have 1 to {RULES_MAX} escalation rules (got {})", rules.len())
         });
         for (level, rule) in (1..).zip(rules) {
             check_level(draft, level, rule, &mut errors);
@@ -118,12 +122,12 @@ fn check_change(draft: &Draft, id: Option<PolicyId>, change: &PolicyChange) -> R
 }
 
 fn check_level(draft: &Draft, level: usize, rule: &EscalationRuleFields, errors: &mut Errors) {
-    errors.duration(&format!("the delay of level {level}"), rule.delay, DELAY_MIN, DELAY_MAX);
+    errors.duration(&format!("the delay for level {level}"), rule.delay, DELAY_MIN, DELAY_MAX);
     errors.unless((1..=TARGETS_MAX).contains(&rule.targets.len()), || {
-        format!("level {level} has {} targets: give 1 to {TARGETS_MAX}", rule.targets.len())
+        format!("level {level} must have 1 to {TARGETS_MAX} targets (got {})", rule.targets.len())
     });
     errors.unless(rule.channels.len() <= TARGETS_MAX, || {
-        format!("level {level} has {} team channels: give at most {TARGETS_MAX}", rule.channels.len())
+        format!("level {level} has too many team channels: {} (maximum {TARGETS_MAX})", rule.channels.len())
     });
     let path = format_args!("level {level}");
     for channel in &rule.channels {
@@ -133,8 +137,40 @@ fn check_level(draft: &Draft, level: usize, rule: &EscalationRuleFields, errors:
         match target {
             Target::User(user) => errors.exists::<User>(draft, path, *user),
             Target::Schedule(schedule) => errors.exists::<Schedule>(draft, path, *schedule),
+            Target::Team(team) => errors.exists::<Team>(draft, path, *team),
         }
     }
+    let size = level_size(&draft.state, &rule.targets);
+    errors.unless(size <= LEVEL_USERS_MAX, || {
+        format!("level {level} would page {size} people at once (maximum {LEVEL_USERS_MAX}): target a smaller team")
+    });
+}
+
+/// Checks that a team's new members fit into the levels that target it.
+pub(super) fn check_team_size(draft: &Draft, team: TeamId) -> Result<(), Rejection> {
+    let mut errors = Errors::default();
+    for policy in draft.state.policies.referrers(team) {
+        for (level, rule) in (1..).zip(&policy.rules) {
+            let size = level_size(&draft.state, &rule.targets);
+            errors.unless(size <= LEVEL_USERS_MAX, || {
+                format!(
+                    "level {level} of escalation policy `{}` would page {size} people at once (maximum \
+                     {LEVEL_USERS_MAX}): add members as observers, or change the policy",
+                    policy.name
+                )
+            });
+        }
+    }
+    errors.into_invalid()
+}
+
+/// Counts members regardless of their account role, which can change without this check.
+fn level_size(state: &State, targets: &[Target]) -> usize {
+    let size = |target: &Target| match target {
+        Target::User(_) | Target::Schedule(_) => 1,
+        Target::Team(id) => state.teams.get(id).map_or(0, |team| team.active_members().count()),
+    };
+    targets.iter().map(size).sum()
 }
 
 pub(super) fn delete(draft: &mut Draft, id: PolicyId) -> Result<CommandOutput, Rejection> {
@@ -142,14 +178,15 @@ pub(super) fn delete(draft: &mut Draft, id: PolicyId) -> Result<CommandOutput, R
     let mut errors = Errors::default();
     for service in draft.state.services.referrers(id) {
         errors.add(format!(
-            "escalation policy `{}` can't be deleted as service `{}` uses it: give the service another one first",
+            "escalation policy `{}` can't be deleted because service `{}` uses it: assign another policy to the \
+             service first",
             policy.name, service.name
         ));
     }
     let open = draft.state.incidents.values().find(|incident| incident.is_open() && incident.policy == id);
     if let Some(incident) = open {
         errors.add(format!(
-            "escalation policy `{}` can't be deleted as open incident #{} is escalated by it: resolve it first",
+            "escalation policy `{}` can't be deleted because open incident #{} uses it: resolve the incident first",
             policy.name, incident.number
         ));
     }

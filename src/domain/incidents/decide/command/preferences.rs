@@ -27,19 +27,22 @@ pub(super) fn set(
     new.preferences.subscriptions.dedup();
     let (subscriptions, mut errors) = (&new.preferences.subscriptions, Errors::default());
     errors.unless(subscriptions.len() <= SUBSCRIPTIONS_MAX, || {
-        format!("a user has at most {SUBSCRIPTIONS_MAX} subscriptions")
+        format!("a user can have at most {SUBSCRIPTIONS_MAX} subscriptions")
     });
     errors.unless(subscriptions.iter().all(|it| it.scope.exists(&draft.state)), || {
-        "a subscription names a service or team that does not exist".to_owned()
+        "a subscription refers to a service or team that does not exist".to_owned()
     });
     let has = |user: &User, topic| user.scopes(topic).next().is_some();
     let watchers =
         || draft.state.users.values().filter(|it| it.id != id && has(it, Topic::StatusUpdates)).count();
     errors.unless(!has(&new, Topic::StatusUpdates) || watchers() < WATCHERS_MAX, || {
-        format!("{WATCHERS_MAX} users subscribe to status updates already: use a mailing list")
+        format!("at most {WATCHERS_MAX} users can subscribe to status updates: use a mailing list instead")
     });
     errors.unless(!has(&new, Topic::WeeklyReport) || page::mail_method(&new).is_some(), || {
-        format!("the weekly report comes by mail, and {} has no such contact method: add one first", new.name)
+        format!(
+            "the weekly report is sent by email, but {} has no email contact method: add one first",
+            new.name
+        )
     });
     errors.into_invalid()?;
     if new != *old {

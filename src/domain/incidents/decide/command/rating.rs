@@ -12,8 +12,7 @@ pub(super) fn rate(
     number: IncidentNumber,
     worth_it: bool,
 ) -> Result<CommandOutput, Rejection> {
-    let user =
-        user.ok_or_else(|| check::invalid("only a user can rate an incident: use the token of one"))?;
+    let user = user.ok_or_else(|| check::invalid("only a user can rate an incident: use a user token"))?;
     if check::incident(draft, number)?.ratings().get(&user) != Some(&worth_it) {
         draft.emit(Fact::IncidentRated { number, user, worth_it, at: draft.now });
     }

@@ -17,14 +17,14 @@ pub(super) fn set(draft: &mut Draft, scope: RuleScope, rules: &[Rule]) -> Result
     }
     let mut errors = Errors::default();
     errors.unless(rules.len() <= RULES_MAX, || {
-        format!("event_rules: {} rules: at most {RULES_MAX} are allowed", rules.len())
+        format!("event_rules: too many rules: {} (maximum {RULES_MAX})", rules.len())
     });
     let mut names = BTreeSet::new();
     for (index, rule) in rules.iter().enumerate().take(RULES_MAX) {
         let path = format!("event_rules[{index}]");
         check_rule(draft, scope, rule, &path, &mut errors);
         errors.unless(names.insert(fold_name(&rule.name)), || {
-            format!("{path}.name: there is another rule `{}`: give each its own name", rule.name)
+            format!("{path}.name: duplicate rule name `{}`", rule.name)
         });
     }
     errors.into_invalid()?;
@@ -56,15 +56,15 @@ fn check_rule(draft: &Draft, scope: RuleScope, rule: &Rule, path: &str, errors: 
     }
     if let Some(service) = actions.route {
         errors.unless(scope == RuleScope::Global, || {
-            format!("{called}.actions.route: only a global rule may route, so that events cannot go round in circles")
+            format!("{called}.actions.route: only global rules can route events, to prevent routing loops")
         });
         errors.exists::<Service>(draft, format_args!("{called}.actions.route"), service);
     }
     errors.unless(!actions.drop || is_only_drop(rule), || {
-        format!("{called}.actions: what is dropped is gone, so `drop` goes with no other action")
+        format!("{called}.actions: `drop` cannot be combined with other actions")
     });
     let nothing = *actions == Actions::default() && !rule.stop;
-    errors.unless(!nothing, || format!("{called}.actions: it does nothing: give an action, or `stop`"));
+    errors.unless(!nothing, || format!("{called}.actions: the rule has no effect; add an action or `stop`"));
 }
 
 fn is_only_drop(rule: &Rule) -> bool {

@@ -15,7 +15,7 @@ use crate::incident::Agent;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::schedule::changes::{LayerFields, ScheduleChange};
-use crate::schedule::{Calendar, Layer, Restriction, Schedule, TIME_MAX, TIME_MIN};
+use crate::schedule::{Layer, Restriction, Schedule, TIME_MAX, TIME_MIN};
 use crate::user::User;
 
 const SCHEDULES_MAX: usize = 5_000;
@@ -34,22 +34,14 @@ const IN_USE: &str = "Schedule can't be deleted if it's being used by escalation
 
 pub(super) fn create(draft: &mut Draft, change: &ScheduleChange) -> Result<ScheduleId, Rejection> {
     let mut errors = Errors::default();
-    errors.unless(change.name.is_some(), || "name cannot be empty: give the schedule a name".to_owned());
+    errors.unless(change.name.is_some(), || "name cannot be empty".to_owned());
     errors.unless(change.time_zone.is_some(), || {
-        "time_zone cannot be empty: give an IANA time zone such as Europe/Berlin".to_owned()
+        "time_zone cannot be empty: use an IANA time zone such as Europe/Berlin".to_owned()
     });
     errors.room::<Schedule>(draft, SCHEDULES_MAX);
     errors.into_invalid()?;
     let id = ScheduleId::from(check::next_object_id(draft)?);
-    let bare = Schedule {
-        id,
-        name: "".into(),
-        description: None,
-        time_zone: "UTC".into(),
-        layers: Vec::new(),
-        overrides: Vec::new(),
-        created_at: draft.now,
-    };
+    let bare = Schedule::empty(id, draft.now);
     check_change(draft, None, change)?;
     // The schedule itself takes the first id.
     let schedule = apply_change(draft, bare, change, 1);
@@ -74,7 +66,10 @@ pub(super) fn update(
 }
 
 fn apply_change(draft: &Draft, mut schedule: Schedule, change: &ScheduleChange, taken: usize) -> Schedule {
-    let ScheduleChange { name, description, time_zone, layers, teams: _ } = change.clone();
+    let ScheduleChange { name, description, time_zone, layers, teams } = change.clone();
+    if let Some(teams) = teams.filter(|_| draft.state.has_format_7()) {
+        schedule.team_order = if teams.is_sorted() { Vec::new() } else { teams };
+    }
     schedule.name = name.unwrap_or(schedule.name);
     schedule.description = description.unwrap_or(schedule.description);
     schedule.time_zone = time_zone.unwrap_or(schedule.time_zone);
@@ -121,9 +116,9 @@ pub(super) fn check_change(
     }
     let known = old.map_or(0, |old| old.layers.len());
     errors.unless(layers.len() + known <= 2 * LAYERS_MAX && layers.len() <= LAYERS_MAX, || {
-        format!("{} schedule_layers: at most {LAYERS_MAX} are allowed", layers.len())
+        format!("too many schedule_layers: {} (maximum {LAYERS_MAX})", layers.len())
     });
-    for (index, layer) in layers.iter().enumerate() {
+    for (index, layer) in layers.iter().enumerate().take(LAYERS_MAX) {
         check_layer(draft, old, &format!("schedule_layers[{index}]"), layer, &mut errors);
     }
     team::check_owners(draft, change.teams.as_deref(), &mut errors);
@@ -140,7 +135,7 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
         format!("{path}.users is empty: a rotation needs at least one user")
     });
     errors.unless(layer.users.len() <= USERS_MAX, || {
-        format!("{path}.users has {} entries: at most {USERS_MAX} are allowed", layer.users.len())
+        format!("{path}.users has too many entries: {} (maximum {USERS_MAX})", layer.users.len())
     });
     // Clients return ended layers unchanged, including deleted users.
     for (index, user) in layer.users.iter().enumerate().filter(|_| !(ended && known.is_some())) {
@@ -155,19 +150,19 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
     // An end before the start withdraws a layer that has not begun; for any other it is an error.
     let withdrawn = known.is_some_and(|known| known.start > draft.now);
     errors.unless(withdrawn || layer.end.is_none_or(|end| end > layer.start), || {
-        format!("{path}.end is not after its start: give a later end, or null for a layer without one")
+        format!("{path}.end must be after the start, or null for a layer with no end date")
     });
     errors.duration(&format!("{path}.rotation_turn_length_seconds"), layer.turn, TURN_MIN, TURN_MAX);
     let working_days = layer.working_days.unwrap_or(known.is_some_and(|known| known.working_days));
     errors.unless(!working_days || layer.turn.as_secs().is_multiple_of(DAY.as_secs()), || {
-        format!("{path}.working_days needs a turn of whole days")
+        format!("{path}.working_days requires a shift length in whole days")
     });
     errors.unless(layer.turn.subsec_nanos() == 0, || {
         format!("{path}.rotation_turn_length_seconds must be a whole number")
     });
     errors.unless(layer.restrictions.len() <= RESTRICTIONS_MAX, || {
         let given = layer.restrictions.len();
-        format!("{path}.restrictions has {given} entries: at most {RESTRICTIONS_MAX} are allowed")
+        format!("{path}.restrictions has too many entries: {given} (maximum {RESTRICTIONS_MAX})")
     });
     for (index, restriction) in layer.restrictions.iter().enumerate() {
         check_restriction(&format!("{path}.restrictions[{index}]"), *restriction, errors);
@@ -273,7 +268,7 @@ pub(super) fn remove_user(draft: &mut Draft, user: UserId) {
         let fact = if users.is_empty() {
             Fact::CalendarRemoved { id: calendar.id }
         } else {
-            Fact::CalendarSet(Box::new(Calendar { users, ..(*calendar).clone() }))
+            Fact::CalendarSet(Box::new((*calendar).clone().with_users(users)))
         };
         draft.emit(fact);
     }

@@ -27,13 +27,14 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 pub(super) fn create(draft: &mut Draft, change: &ServiceChange) -> Result<ObjectId, Rejection> {
     let (Some(name), Some(escalation_policy)) = (change.name.clone(), change.escalation_policy) else {
         let mut errors = Errors::default();
-        errors.unless(change.name.is_some(), || "name cannot be empty: give the service a name".to_owned());
+        errors.unless(change.name.is_some(), || "name cannot be empty".to_owned());
         errors.unless(change.escalation_policy.is_some(), || {
-            "escalation_policy cannot be empty: give the escalation policy that is to page".to_owned()
+            "escalation_policy cannot be empty: specify the policy that pages for this service".to_owned()
         });
         errors.into_invalid()?;
         return Err(check::invalid("a service needs a name and an escalation policy"));
     };
+    check::room::<Service>(draft)?;
     check_change(draft, None, change)?;
     let object = check::next_object_id(draft)?;
     let bare = Service {
@@ -52,6 +53,9 @@ pub(super) fn create(draft: &mut Draft, change: &ServiceChange) -> Result<Object
         scheduled_actions: Vec::new(),
         grouping: None,
         auto_pause: None,
+        orchestration: None,
+        orchestration_disabled: false,
+        depends_on: Vec::new(),
         created_at: draft.now,
         integrations: Vec::new(),
     };
@@ -70,7 +74,12 @@ pub(super) fn update(
     check_change(draft, Some(id), change)?;
     let new = apply_change((*old).clone(), change);
     check_hours(&new)?;
-    if new != *old {
+    if new.orchestration != old.orchestration {
+        draft.emit(Fact::OrchestrationSet { service: id, orchestration: new.orchestration.clone() });
+    }
+    let settings = |service: Service| Service { orchestration: None, depends_on: Vec::new(), ..service };
+    let new = settings(new);
+    if new != settings((*old).clone()) {
         draft.emit(Fact::ServiceUpdated(Box::new(new)));
     }
     Ok(CommandOutput::Changed)
@@ -92,6 +101,8 @@ fn apply_change(mut service: Service, change: &ServiceChange) -> Service {
         scheduled_actions,
         grouping,
         auto_pause,
+        orchestration,
+        orchestration_disabled,
     } = change.clone();
     service.name = name.unwrap_or(service.name);
     service.description = description.unwrap_or(service.description);
@@ -107,6 +118,8 @@ fn apply_change(mut service: Service, change: &ServiceChange) -> Service {
     service.scheduled_actions = scheduled_actions.unwrap_or(service.scheduled_actions);
     service.grouping = grouping.unwrap_or(service.grouping);
     service.auto_pause = auto_pause.unwrap_or(service.auto_pause);
+    service.orchestration = orchestration.or(service.orchestration).filter(|rules| !rules.is_empty());
+    service.orchestration_disabled = orchestration_disabled.unwrap_or(service.orchestration_disabled);
     service
 }
 
@@ -134,6 +147,9 @@ fn check_change(draft: &Draft, id: Option<ServiceId>, change: &ServiceChange) ->
     if let Some(Some(grouping)) = &change.grouping {
         check_grouping(grouping, &mut errors);
     }
+    if let Some(orchestration) = &change.orchestration {
+        orchestration.check(&mut errors);
+    }
     if let Some(Some(pause)) = change.auto_pause {
         errors.duration("auto_pause_notifications_parameters.timeout", pause, TIMEOUT_MIN, PAUSE_MAX);
     }
@@ -146,26 +162,28 @@ fn check_hours(service: &Service) -> Result<(), Rejection> {
     let needed = matches!(service.urgency_rule, UrgencyRule::SupportHours { .. })
         || !service.scheduled_actions.is_empty();
     errors.unless(!needed || service.support_hours.is_some(), || {
-        "support_hours cannot be empty: the urgency rule and the scheduled actions depend on them".to_owned()
+        "support_hours cannot be empty: the urgency rule and scheduled actions depend on it".to_owned()
     });
     if let Some(hours) = &service.support_hours {
         errors.unless(hours.zone_exists(), || {
             let zone = &hours.time_zone;
-            format!("support_hours.time_zone `{zone}` does not exist: give an IANA time zone such as Europe/Berlin")
+            format!("unknown support_hours.time_zone `{zone}`: use an IANA time zone such as Europe/Berlin")
         });
         let ascending = hours.days.windows(2).all(|pair| pair[0] < pair[1]);
         let days = !hours.days.is_empty() && ascending && hours.days.iter().all(|day| (1..=7).contains(day));
         errors.unless(days, || {
-            "support_hours.days_of_week must be days from 1 (Monday) to 7 (Sunday), each once".to_owned()
+            "support_hours.days_of_week must be days from 1 (Monday) to 7 (Sunday), without duplicates"
+                .to_owned()
         });
         errors.unless(hours.start < 86_400 && hours.end < 86_400, || {
-            "support_hours.start_time and end_time must be times of the day, such as 09:00:00".to_owned()
+            "support_hours.start_time and end_time must be times of day, such as 09:00:00".to_owned()
         });
     }
     let mut edges: Vec<_> = service.scheduled_actions.iter().map(|action| action.at).collect();
     edges.sort();
     errors.unless(edges.windows(2).all(|pair| pair[0] != pair[1]), || {
-        "scheduled_actions must be at most one at each end of the support hours".to_owned()
+        "scheduled_actions can have at most one action at the start of support hours and one at the end"
+            .to_owned()
     });
     errors.into_invalid()
 }
@@ -179,13 +197,13 @@ fn check_grouping(grouping: &Grouping, errors: &mut Errors) {
         }
         Grouping::Fields { fields, within, all: _ } => {
             errors.unless((1..=GROUPING_FIELDS_MAX).contains(&fields.len()), || {
-                format!("{PATH}.fields: {} fields: give 1 to {GROUPING_FIELDS_MAX}", fields.len())
+                format!("{PATH}.fields must have 1 to {GROUPING_FIELDS_MAX} entries (got {})", fields.len())
             });
             for (index, field) in fields.iter().enumerate() {
                 errors.unless(is_groupable(field), || {
                     format!(
-                        "{PATH}.fields[{index}]: `{field}` is no field of an alert: give one of summary, source, \
-                         severity, component, group, class, or custom_details.NAME"
+                        "{PATH}.fields[{index}]: unknown alert field `{field}`; expected summary, source, \
+                         severity, component, group, class or custom_details.NAME"
                     )
                 });
             }
@@ -205,10 +223,14 @@ fn check_unused(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
     let mut errors = Errors::default();
     let rules = draft.state.rules.get(&RuleScope::Global).map(|rules| rules.as_slice()).unwrap_or_default();
     for rule in rules.iter().filter(|rule| rule.actions.route == Some(id)) {
-        errors.add(format!("the global event rule `{}` routes to it: change the rule first", rule.name));
+        errors
+            .add(format!("global event rule `{}` routes to this service: change the rule first", rule.name));
     }
     for heartbeat in draft.state.heartbeats.referrers(id) {
-        errors.add(format!("the heartbeat `{}` belongs to it: delete the heartbeat first", heartbeat.name));
+        errors.add(format!(
+            "heartbeat `{}` belongs to this service: delete the heartbeat first",
+            heartbeat.name
+        ));
     }
     errors.into_in_use()
 }

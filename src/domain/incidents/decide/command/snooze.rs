@@ -23,12 +23,14 @@ pub(super) fn snooze(
 ) -> Result<CommandOutput, Rejection> {
     if !(DURATION_MIN..=DURATION_MAX).contains(&duration) {
         let (given, max) = (duration.as_secs_f64(), DURATION_MAX.as_secs());
-        let error = format!("duration is {given} s: it must be between 1 s and {max} s (a week)");
+        let error = format!("duration must be between 1 and {max} seconds, or one week (got {given})");
         return Err(Rejection::InvalidSnooze { errors: vec![error] });
     }
     if incidents.len() > CHANGES_MAX {
         let given = incidents.len();
-        return Err(check::invalid(format!("{given} incidents at once: at most {CHANGES_MAX} are allowed")));
+        return Err(check::invalid(format!(
+            "too many incidents in one request: {given} (maximum {CHANGES_MAX})"
+        )));
     }
     let until = draft.now.plus(duration);
     for number in incidents {

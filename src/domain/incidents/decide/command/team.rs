@@ -30,7 +30,7 @@ pub(super) enum TeamAsset {
 
 pub(super) fn create(draft: &mut Draft, change: &TeamChange) -> Result<TeamId, Rejection> {
     let mut errors = Errors::default();
-    errors.unless(change.name.is_some(), || "name cannot be empty: give the team a name".to_owned());
+    errors.unless(change.name.is_some(), || "name cannot be empty".to_owned());
     errors.room::<Team>(draft, TEAMS_MAX);
     errors.into_invalid()?;
     let team = apply_change(draft, new_team(draft)?, change)?;
@@ -44,6 +44,7 @@ fn new_team(draft: &Draft) -> Result<Team, Rejection> {
         id: TeamId::from(check::next_object_id(draft)?),
         name: "".into(),
         description: None,
+        parent: None,
         members: Vec::new(),
         policies: Vec::new(),
         schedules: Vec::new(),
@@ -72,14 +73,14 @@ pub(super) fn create_or_update(
     if team != *old {
         draft.emit(Fact::TeamSet(Box::new(team)));
     }
-    Ok(())
+    super::policy::check_team_size(draft, id)
 }
 
 /// Checks that all teams exist.
 pub(super) fn check_owners(draft: &Draft, teams: Option<&[TeamId]>, errors: &mut Errors) {
     let teams = teams.unwrap_or_default();
     errors.unless(teams.len() <= OWNERS_MAX, || {
-        format!("teams has {} entries: at most {OWNERS_MAX} are allowed", teams.len())
+        format!("too many teams: {} (maximum {OWNERS_MAX})", teams.len())
     });
     for (index, id) in teams.iter().enumerate() {
         errors.exists::<Team>(draft, format_args!("teams[{index}]"), *id);
@@ -118,19 +119,35 @@ pub(super) fn update(draft: &mut Draft, id: TeamId, change: &TeamChange) -> Resu
     if new != *old {
         draft.emit(Fact::TeamSet(Box::new(new)));
     }
+    super::policy::check_team_size(draft, id)?;
     Ok(CommandOutput::Changed)
 }
 
 /// The team's policies and schedules stay, without an owner.
 pub(super) fn delete(draft: &mut Draft, id: TeamId) -> Result<CommandOutput, Rejection> {
-    check::find::<Team>(draft, id)?;
+    let team = check::find::<Team>(draft, id)?;
+    let mut errors = Errors::default();
+    for subteam in draft.state.teams.referrers(id) {
+        errors.add(format!(
+            "team `{}` has the subteam `{}`: delete the subteam or change its parent first",
+            team.name, subteam.name
+        ));
+    }
+    for policy in draft.state.policies.referrers(id) {
+        errors.add(format!(
+            "team `{}` can't be deleted because escalation policy `{}` pages it: change the policy first",
+            team.name, policy.name
+        ));
+    }
+    errors.into_in_use()?;
     super::feed::revoke_all(draft, id);
     draft.emit(Fact::TeamDeleted { id });
     Ok(CommandOutput::Changed)
 }
 
 fn apply_change(draft: &Draft, mut team: Team, change: &TeamChange) -> Result<Team, Rejection> {
-    let TeamChange { name, description, join, leave, policy, schedule, test_before_shift } = change.clone();
+    let TeamChange { name, description, parent, join, leave, policy, schedule, test_before_shift } =
+        change.clone();
     let mut errors = Errors::default();
     if let Some(name) = name {
         errors.unique_name::<Team>(draft, Some(team.id), &name, NAME_MAX);
@@ -140,6 +157,13 @@ fn apply_change(draft: &Draft, mut team: Team, change: &TeamChange) -> Result<Te
         errors.text("description", description.as_deref().unwrap_or_default(), TEXT_MAX);
         team.description = description;
     }
+    if let Some(parent) = parent.flatten() {
+        errors.exists::<Team>(draft, "parent", parent);
+        errors.unless(draft.state.team_lineage(parent).all(|ancestor| ancestor != team.id), || {
+            format!("parent: team `{}` cannot be a subteam of itself or of one of its subteams", team.name)
+        });
+    }
+    team.parent = parent.unwrap_or(team.parent);
     if let Some(advance) = test_before_shift.flatten() {
         errors.duration("test_before_shift", advance, Duration::ZERO, ADVANCE_MAX);
     }
@@ -171,7 +195,7 @@ fn add_member(team: &mut Team, member: Member) -> Result<(), Rejection> {
     match team.members.iter_mut().find(|known| known.user == member.user) {
         Some(known) => known.role = member.role,
         None if count >= MEMBERS_MAX => {
-            return Err(check::invalid(format!("a team has at most {MEMBERS_MAX} members")));
+            return Err(check::invalid(format!("a team can have at most {MEMBERS_MAX} members")));
         }
         None => team.members.push(member),
     }

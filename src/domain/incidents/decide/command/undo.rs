@@ -1,4 +1,4 @@
-//! Undoes a user's last action. See `docs/incidents.md` for the rules.
+//! Undoes a user's last action. See `docs/guides/incidents.md` for the rules.
 
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ pub(super) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Reject
     let mut restored = Vec::new();
     let mut left = Vec::new();
     let target = merge_target(draft, &action);
-    let held_back = released_target(draft, &action, target);
+    let woken = released_target(draft, &action, target);
     for before in action.before.iter().filter(|before| Some(before.number) != target) {
         match restore(draft, &action, before) {
             Ok(()) => restored.push(before.number),
@@ -85,13 +85,15 @@ pub(super) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Reject
         let why = left.first().map_or_else(String::new, |left| reason_text(draft, left));
         return Err(cannot_undo(format!("nothing was undone: {why}")));
     }
-    // Without the merged incidents the target is held again.
+    // Without the merged incidents, the target is held or acknowledged again.
     if left.is_empty()
-        && let Some(target) = held_back
+        && let Some(target) = woken
         && draft.open_incident(target.number).is_some()
     {
         draft.emit(Fact::IncidentRestored { number: target.number, by: user, at: draft.now });
-        hold::recheck(draft, target.number);
+        if target.hold.is_some() {
+            hold::recheck(draft, target.number);
+        }
         restored.push(target.number);
     }
     draft.emit(Fact::ActionUndone { by: user, at: draft.now });
@@ -113,7 +115,7 @@ fn merge_target(draft: &Draft, action: &LastAction) -> Option<IncidentNumber> {
     action.before.iter().filter(|_| action.what == ActionKind::Merge).find_map(into)
 }
 
-/// The target of a merge, if the merge ended its hold and nobody has changed it since.
+/// The target of a merge, if the merge ended its hold or acknowledgment and nobody has changed it since.
 fn released_target(draft: &Draft, action: &LastAction, target: Option<IncidentNumber>) -> Option<UndoState> {
     let before = action.before.iter().find(|before| Some(before.number) == target)?;
     let incident = draft.open_incident(before.number).filter(|incident| incident.hold.is_none())?;
@@ -126,7 +128,7 @@ fn released_target(draft: &Draft, action: &LastAction, target: Option<IncidentNu
 fn last_action(draft: &Draft, user: UserId) -> Result<Arc<LastAction>, Rejection> {
     let action = draft.state.last_actions.get(&user).cloned();
     let action = action.ok_or_else(|| {
-        cannot_undo("there is nothing to undo: your last action is undone or unknown".into())
+        cannot_undo("nothing to undo: no recent action was found, or it has already been undone".into())
     })?;
     let what = action.what.phrase();
     if !action.what.is_undoable() {
@@ -136,7 +138,7 @@ fn last_action(draft: &Draft, user: UserId) -> Result<Arc<LastAction>, Rejection
     if draft.now.since(action.at) > UNDO_WITHIN {
         let minutes = UNDO_WITHIN.as_secs() / 60;
         let error = format!(
-            "your last action was to {what} at {}: it can be undone for {minutes} minutes only",
+            "your last action was to {what} at {}, but actions can only be undone within {minutes} minutes",
             action.at.to_iso()
         );
         return Err(cannot_undo(error));
@@ -152,19 +154,19 @@ fn reason_text(draft: &Draft, left: &NotUndone) -> String {
     let number = left.number;
     match left.why {
         NotUndoneReason::ActedSince(Agent::User(id)) => {
-            let name = draft.state.users.get(&id).map_or("a removed user", |user| &user.name);
-            format!("{name} has acted on incident #{number} since")
+            let name = draft.state.user_name(id).map_or("a deleted user", |name| name);
+            format!("{name} has since acted on incident #{number}")
         }
-        NotUndoneReason::ActedSince(_) => format!("incident #{number} has moved on since"),
+        NotUndoneReason::ActedSince(_) => format!("incident #{number} has changed since then"),
         NotUndoneReason::Gone => format!("incident #{number} is archived"),
         NotUndoneReason::TargetClosed(into) => {
-            format!("incident #{into}, into which #{number} was merged, is not open any more")
+            format!("incident #{number} was merged into #{into}, which is no longer open")
         }
         NotUndoneReason::KeyTaken(other) => {
-            format!("incident #{other} has the key of incident #{number} by now")
+            format!("incident #{other} now has the same dedup key as incident #{number}")
         }
         NotUndoneReason::Removed => {
-            format!("a user or the escalation policy that incident #{number} had then was removed")
+            format!("a previous assignee or escalation policy of incident #{number} has been deleted")
         }
     }
 }
@@ -232,6 +234,7 @@ fn return_alerts(draft: &mut Draft, action: &LastAction, source: &Incident) -> R
     let target = draft.open_incident(into).cloned().ok_or(NotUndoneReason::TargetClosed(into))?;
     let (to, by) = (source.number, Agent::User(action.by));
     draft.emit(Fact::AlertsReturned { from: into, to, by, at: draft.now });
+    super::merge::take_back(draft, by, &target, to);
     let own: Vec<_> = match draft.open_incident(into) {
         Some(target) => target.alerts.iter().filter(|alert| alert.moved.is_none()).cloned().collect(),
         None => Vec::new(),

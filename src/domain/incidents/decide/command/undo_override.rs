@@ -1,4 +1,4 @@
-//! Undoes a user's change of an override. See `docs/incidents.md` for the rules.
+//! Undoes a user's change of an override. See `docs/guides/incidents.md` for the rules.
 
 use super::undo::cannot_undo;
 use super::{check, overrides};
@@ -10,7 +10,7 @@ use crate::incidents::fact::Fact;
 use crate::schedule::changes::NewOverride;
 use crate::schedule::{Override, Schedule, Span};
 
-const CHANGED: &str = "the override was changed or removed since";
+const CHANGED: &str = "the override has since been changed or deleted";
 
 /// Creates an override, and remembers it for an undo.
 pub(super) fn create(
@@ -19,6 +19,9 @@ pub(super) fn create(
     schedule: ScheduleId,
     new: &NewOverride,
 ) -> Result<CommandOutput, Rejection> {
+    if let Some(id) = overrides::find_same(draft, schedule, new) {
+        return Ok(CommandOutput::Object(id.object_id()));
+    }
     let before = draft.savepoint();
     let entry = overrides::create(draft, schedule, new)?;
     let id = entry.id.object_id();
@@ -42,8 +45,12 @@ pub(super) fn swap(
     all: &[NewOverride],
 ) -> Result<CommandOutput, Rejection> {
     let before = draft.savepoint();
-    let created: Vec<Override> =
-        all.iter().map(|new| overrides::create(draft, schedule, new)).collect::<Result<_, _>>()?;
+    let mut created = Vec::new();
+    for new in all {
+        if overrides::find_same(draft, schedule, new).is_none() {
+            created.push(overrides::create(draft, schedule, new)?);
+        }
+    }
     if let Some((entry, others)) = created.split_first() {
         let (entry, others) = (entry.clone(), others.to_vec());
         let cover =
@@ -104,7 +111,7 @@ pub(super) fn undo(
     cover: &OverrideChange,
 ) -> Result<CommandOutput, Rejection> {
     let schedule = draft.state.schedules.get(&cover.schedule).cloned();
-    let schedule = schedule.ok_or_else(|| nothing_undone("the schedule was removed"))?;
+    let schedule = schedule.ok_or_else(|| nothing_undone("the schedule was deleted"))?;
     let entry = if action.what == ActionKind::DeleteOverride {
         if find(&schedule, cover.entry.id) != cover.left.as_ref() {
             return Err(nothing_undone(CHANGED));
@@ -135,7 +142,7 @@ fn delete_created(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange
     }
     let now = draft.now;
     if created().all(|entry| entry.end <= now) {
-        return Err(nothing_undone("the override has ended by now, and the past cannot be changed"));
+        return Err(nothing_undone("the override has already ended"));
     }
     created()
         .filter(|entry| entry.end > now)
@@ -153,10 +160,10 @@ fn restore(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Re
     let still = Span { start, end: entry.end };
     let mut rivals = overlapping(&schedule.overrides, still, entry.id);
     if rivals.any(|it| !under.contains(&it.id) && !over.contains(&it.id)) {
-        return Err(nothing_undone("another override was made for that time since"));
+        return Err(nothing_undone("another override has since been created for that time"));
     }
     if !draft.state.users.contains_key(&entry.user) {
-        return Err(nothing_undone("the user of the override was removed"));
+        return Err(nothing_undone("the override's user was deleted"));
     }
     overrides::check_limit(schedule, draft.now)?;
     match left {

@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
-use super::schedule;
+use super::credentials;
 use crate::channel::ExtraField;
 use crate::command::{CommandOutput, ContactMethodChange, NewContactMethod, NewUser, Rejection, UserChange};
+use crate::credential::destinations::is_account_email;
 use crate::id::{ContactMethodId, NotificationRuleId, ObjectId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::sealed::Sealed;
 use crate::user::{
-    Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Preferences, Urgency, User,
+    Channel, ContactHealth, ContactMethod, DEFAULT_EMAIL_LABEL, NotificationRule, Occasion, Preferences,
+    Urgency, User,
 };
 
 const NAME_MAX: usize = 100;
@@ -26,7 +28,7 @@ pub(super) fn create(draft: &mut Draft, new: &NewUser) -> Result<UserId, Rejecti
     let method = ContactMethod {
         id: ContactMethodId::from(check::next_object_id(draft)?),
         channel: Channel::Email,
-        label: "Default".into(),
+        label: DEFAULT_EMAIL_LABEL.into(),
         address: new.email.clone(),
         country_code: None,
         send_short_email: false,
@@ -38,6 +40,7 @@ pub(super) fn create(draft: &mut Draft, new: &NewUser) -> Result<UserId, Rejecti
 }
 
 pub(super) fn check_new(draft: &Draft, new: &NewUser) -> Result<(), Rejection> {
+    check::room::<User>(draft)?;
     check_fields(draft, None, &new.as_change())
 }
 
@@ -89,14 +92,33 @@ pub(super) fn update(draft: &mut Draft, id: UserId, change: &UserChange) -> Resu
     new.job_title = job_title.unwrap_or(new.job_title);
     new.description = description.unwrap_or(new.description);
     new.color = color.unwrap_or(new.color);
-    if new.email.fingerprint != old.email.fingerprint {
+    let is_email_changed = new.email.fingerprint != old.email.fingerprint;
+    if new != *old {
+        draft.emit(Fact::UserUpdated(Box::new(new.clone())));
+    }
+    if is_email_changed {
         // An invitation may have gone to a wrong address.
         super::sign_in::change(draft, id, |known| known.codes.clear());
-    }
-    if new != *old {
-        draft.emit(Fact::UserUpdated(Box::new(new)));
+        move_default_email(draft, &old, &new)?;
     }
     Ok(CommandOutput::Changed)
+}
+
+/// The contact method that was created with the account follows its email. Otherwise pages would still go to a
+/// mistyped or former address.
+fn move_default_email(draft: &mut Draft, old: &User, new: &User) -> Result<(), Rejection> {
+    // The API labels it `Default`, and the CLI and files after its type.
+    let is_default = |method: &&ContactMethod| {
+        let has_default_label = [DEFAULT_EMAIL_LABEL, "email", "Email", "E-mail"].contains(&&*method.label);
+        is_account_email(old, method) && has_default_label
+    };
+    let has_new_address = new.contact_methods.iter().any(|method| is_account_email(new, method));
+    if let Some(method) = old.contact_methods.iter().find(is_default).filter(|_| !has_new_address) {
+        let change =
+            ContactMethodChange { address: Some(new.email.clone()), ..ContactMethodChange::default() };
+        update_method(draft, new.id, method.id, &change)?;
+    }
+    Ok(())
 }
 
 fn check_fields(draft: &Draft, id: Option<UserId>, change: &UserChange) -> Result<(), Rejection> {
@@ -131,21 +153,21 @@ pub(super) fn choose_last_resort(draft: &mut Draft, user: UserId) -> Result<Comm
     Ok(CommandOutput::Changed)
 }
 
-/// Also revokes the user's tokens and feeds.
+/// Also revokes the user's credentials.
 pub(super) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rejection> {
     let user = check::find::<User>(draft, id)?;
     let mut errors = Errors::default();
     for policy in draft.state.policies.referrers(id) {
         errors.add(format!(
-            "user `{}` cannot be removed as escalation policy `{}` pages it: change the policy first, or use \
-             `pd user offboard`",
+            "user `{}` cannot be removed because escalation policy `{}` pages them: change the policy first, or \
+             use `pd user offboard`",
             user.name, policy.name
         ));
     }
     for schedule in draft.state.schedules.referrers(id).filter(|schedule| schedule.names(id, draft.now)) {
         errors.add(format!(
-            "user `{}` cannot be removed as it is on schedule `{}`: take it off the layers and overrides first, or use \
-             `pd user offboard`",
+            "user `{}` cannot be removed because they are on schedule `{}`: remove them from its layers and \
+             overrides first, or use `pd user offboard`",
             user.name, schedule.name
         ));
     }
@@ -154,21 +176,21 @@ pub(super) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rej
     });
     if let Some(incident) = assigned {
         errors.add(format!(
-            "user `{}` cannot be removed as incident #{} is assigned to it: reassign or resolve it first",
+            "user `{}` cannot be removed because incident #{} is assigned to them: reassign or resolve it first",
             user.name, incident.number
         ));
     }
     if draft.state.last_resort() == Some(id) {
         let name = &user.name;
-        errors.add(format!("user `{name}` cannot be removed as it is the fallback user of every escalation: choose another with \
-             `pd user last-resort USER`"));
+        errors.add(format!(
+            "user `{name}` cannot be removed because they are the last resort for all escalations: choose \
+             someone else with `pd user last-resort USER`"
+        ));
     }
     errors.into_in_use()?;
-    for id in draft.state.tokens.referrers(id).map(|token| token.id).collect::<Vec<_>>() {
-        draft.emit(Fact::TokenRevoked { id });
-    }
-    schedule::remove_user(draft, id);
-    draft.emit(Fact::UserDeleted { id });
+    super::lead::remove_everywhere(draft, id);
+    super::responders::cancel_everywhere(draft, id);
+    credentials::delete_user(draft, &user)?;
     Ok(CommandOutput::Changed)
 }
 
@@ -191,7 +213,7 @@ pub(super) fn create_method(
     };
     let mut errors = Errors::default();
     errors.unless(user.contact_methods.len() < METHODS_MAX, || {
-        format!("a user has at most {METHODS_MAX} contact methods: remove one first")
+        format!("a user can have at most {METHODS_MAX} contact methods: remove one first")
     });
     check_method(&user, &method, &mut errors);
     errors.into_invalid()?;
@@ -222,7 +244,11 @@ pub(super) fn update_method(
     let mut errors = Errors::default();
     check_method(&user, &method, &mut errors);
     errors.into_invalid()?;
-    let method = without_unused_fields(method);
+    let mut method = without_unused_fields(method);
+    // The same digits in another country are another phone.
+    if method.country_code != old.country_code {
+        method.health = ContactHealth::of_new(method.channel);
+    }
     if method != *old {
         draft.emit(Fact::ContactMethodSet { user: user_id, method: Box::new(method) });
     }
@@ -231,6 +257,7 @@ pub(super) fn update_method(
 
 fn check_method(user: &User, method: &ContactMethod, errors: &mut Errors) {
     errors.required_text("label", &method.label, LABEL_MAX);
+    errors.unless(!method.is_oversized(), || "the address or secret is too long".to_owned());
     let same = |address: &Sealed| address.fingerprint == method.address.fingerprint;
     let twice = user
         .contact_methods

@@ -8,8 +8,13 @@ fn page_at(bench: &mut Bench, n: u64, address: &str) {
     let mut method = user.contact_method(method_id(Channel::Gateway)).unwrap().clone();
     method.id = ContactMethodId::from(object(2_000 + n));
     method.address = bench.keyring.seal(&user.key, address, &SystemIds).unwrap();
-    let contact =
-        PageContact { id: method.id, channel: method.channel, address: method.address.clone(), secret: None };
+    let contact = PageContact {
+        id: method.id,
+        channel: method.channel,
+        address: method.address.clone(),
+        secret: None,
+        country_code: None,
+    };
     (user.id, user.contact_methods) = (UserId::from(object(1_000 + n)), vec![method]);
     user.email = bench.keyring.seal(&user.key, &format!("{n}@example.org"), &SystemIds).unwrap();
     let (number, at) = (IncidentNumber::new(n), bench.clock.now());

@@ -46,8 +46,10 @@ fn check_owns_nothing(draft: &Draft, id: TeamId) -> Result<(), Rejection> {
     let schedules = known.schedules.iter().filter_map(|it| draft.state.schedules.get(it));
     let mut errors = Errors::default();
     for what in policies.chain(schedules.map(|it| format!("schedule `{}`", it.name))) {
-        errors
-            .add(format!("team `{}` still owns {what}: name another team in its `teams` first", known.name));
+        errors.add(format!(
+            "team `{}` still owns {what}: change its `teams` to another team first",
+            known.name
+        ));
     }
     errors.into_in_use()
 }
@@ -60,7 +62,7 @@ fn check_no_policy(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
         for (n, _) in policy.rules.iter().enumerate().filter(|(_, rule)| pages(rule)) {
             let (name, level) = (&policy.name, n + 1);
             errors.add(format!(
-                "Schedule can't be deleted as escalation policy `{name}` uses it on level {level}"
+                "Schedule can't be deleted because escalation policy `{name}` uses it on level {level}"
             ));
         }
     }
@@ -70,7 +72,7 @@ fn check_no_policy(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
 fn check_no_override(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
     let known = check::find::<Schedule>(draft, id)?;
     unless(known.overrides.iter().all(|it| it.end <= draft.now), || {
-        format!("schedule `{}` has overrides that are not over: delete them first", known.name)
+        format!("schedule `{}` has current or upcoming overrides: delete them first", known.name)
     })
 }
 
@@ -91,7 +93,7 @@ fn check_no_incident(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
 fn check_not_running(draft: &Draft, id: MaintenanceWindowId) -> Result<(), Rejection> {
     let known = check::find::<MaintenanceWindow>(draft, id)?;
     unless(!known.is_running(draft.now), || {
-        format!("maintenance window `{}` is running: end it first", known.description)
+        format!("maintenance window `{}` is in progress: end it first", known.description)
     })
 }
 

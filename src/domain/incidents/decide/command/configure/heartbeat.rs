@@ -19,12 +19,12 @@ pub(super) fn apply(draft: &mut Draft, by: Agent, wanted: &DesiredHeartbeat) -> 
     };
     if known.service != service {
         return Err(check::invalid(
-            "service: a heartbeat stays with its service: use another name to create a new one",
+            "service: a heartbeat cannot be moved to another service; use a different name to create a new one",
         ));
     }
     if !wanted.drawn && wanted.key != known.key {
         return Err(check::invalid(
-            "key: the heartbeat has another key: leave it out, or remove the heartbeat",
+            "key: does not match the heartbeat's existing key; omit it, or delete the heartbeat first",
         ));
     }
     let change = HeartbeatChange { name: Some(wanted.name.clone()), ..wanted.change.clone() };

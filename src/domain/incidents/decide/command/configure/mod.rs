@@ -7,15 +7,17 @@ mod policy;
 mod rename;
 mod schedule;
 mod service;
+mod shifts;
 mod team;
 mod user;
 mod window;
 
 use std::sync::Arc;
 
-use super::{check, object};
+use super::{check, dependency, object};
 use crate::command::{CommandOutput, Rejection};
 use crate::desired::Desired;
+use crate::format;
 use crate::id::{TeamId, UserId};
 use crate::incident::Agent;
 use crate::incidents::decide::draft::Draft;
@@ -35,7 +37,7 @@ pub(super) fn configure(
 ) -> Result<CommandOutput, Rejection> {
     if wanted.len() > OBJECTS_MAX {
         return Err(check::invalid(format!(
-            "{} objects at once: at most {OBJECTS_MAX} are allowed",
+            "too many objects in one request: {} (maximum {OBJECTS_MAX})",
             wanted.len()
         )));
     }
@@ -54,6 +56,9 @@ pub(in crate::incidents::decide) fn dry_run(
     let one = |it: &Desired| {
         let checkpoint = draft.savepoint();
         let done = apply_one(draft, by, it).and_then(|()| object::check_references(draft, &checkpoint));
+        // Only changes are submitted, so only they need the storage format. Reporting it here keeps the apply atomic.
+        let needed = if draft.changed_since(&checkpoint) { it.min_format() } else { format::FIRST };
+        let done = done.and_then(|()| format::check(needed, draft.state.format));
         match done {
             Ok(()) if draft.changed_since(&checkpoint) => Ok(CommandOutput::Changed),
             Ok(()) => Ok(CommandOutput::Unchanged),
@@ -78,6 +83,14 @@ fn apply_one(draft: &mut Draft, by: Agent, wanted: &Desired) -> Result<(), Rejec
         Desired::Window(wanted) => window::apply(draft, by, wanted),
         Desired::Object(wanted) => object::apply(draft, wanted),
         Desired::Renamed(kind, id, name) => rename::apply(draft, by, *kind, *id, name),
+        Desired::TeamParent { team, parent } => team::apply_parent(draft, team, parent.as_deref()),
+        Desired::Dependencies { dependent, supporting } => {
+            let dependent = object::find_by_name(draft, dependent)?;
+            let supporting = supporting.iter().map(|named| object::find_by_name(draft, named));
+            let supporting = supporting.collect::<Result<_, _>>()?;
+            dependency::set(draft, dependent, supporting)
+        }
+        Desired::Shifts { schedule, range, shifts } => shifts::apply(draft, schedule, *range, shifts),
         Desired::Gone(gone) => deletion::delete(draft, by, *gone),
     }
 }
@@ -90,7 +103,7 @@ fn user_by_email(draft: &Draft, email: &str) -> Option<Arc<User>> {
 fn user_id(draft: &Draft, email: &str, path: &str) -> Result<UserId, Rejection> {
     let known = user_by_email(draft, email).map(|user| user.id);
     known.ok_or_else(|| {
-        check::invalid(format!("{path}: no such user: name it among the users, or create it first"))
+        check::invalid(format!("{path}: user not found: add it to `users`, or create it first"))
     })
 }
 
@@ -102,9 +115,7 @@ fn by_name<T: Object>(draft: &Draft, name: &str) -> Option<Arc<T>> {
 fn id_of<T: Object>(draft: &Draft, name: &str, path: &str) -> Result<T::Id, Rejection> {
     by_name::<T>(draft, name).map(|it| it.id()).ok_or_else(|| {
         let kind = T::KIND.names().label;
-        check::invalid(format!(
-            "{path}: there is no {kind} `{name}`: name one that exists, or create it, too"
-        ))
+        check::invalid(format!("{path}: {kind} `{name}` not found: use an existing one, or create it"))
     })
 }
 

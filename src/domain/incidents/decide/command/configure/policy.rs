@@ -7,6 +7,7 @@ use crate::desired::{DesiredLevel, DesiredPolicy, DesiredTarget};
 use crate::incidents::decide::draft::Draft;
 use crate::policy::{EscalationPolicy, EscalationRule, Target};
 use crate::schedule::Schedule;
+use crate::team::Team;
 use crate::team_channel::TeamChannel;
 
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredPolicy) -> Result<(), Rejection> {
@@ -40,6 +41,7 @@ fn level(
         Ok(match it {
             DesiredTarget::User(email) => Target::User(user_id(draft, email, &path)?),
             DesiredTarget::Schedule(name) => Target::Schedule(id_of::<Schedule>(draft, name, &path)?),
+            DesiredTarget::Team(name) => Target::Team(id_of::<Team>(draft, name, &path)?),
         })
     };
     Ok(EscalationRuleFields {

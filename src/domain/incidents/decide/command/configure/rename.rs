@@ -5,6 +5,7 @@ use std::sync::Arc;
 use pd_base::kind::Kind;
 
 use super::super::{check, heartbeat, maintenance, object, policy, schedule, service, team};
+use crate::business_service::BusinessService;
 use crate::command::{PolicyChange, Rejection, ServiceChange};
 use crate::forward::Forward;
 use crate::heartbeat::HeartbeatChange;
@@ -14,6 +15,7 @@ use crate::incidents::decide::draft::Draft;
 use crate::incidents::state::StoredObject;
 use crate::maintenance::WindowChange;
 use crate::schedule::changes::ScheduleChange;
+use crate::tag::Tag;
 use crate::team::TeamChange;
 use crate::team_channel::TeamChannel;
 use crate::webhook::WebhookSubscription;
@@ -45,6 +47,14 @@ pub(super) fn apply(
             let old = check::find::<Forward>(draft, id)?;
             object::save(draft, Some(id), &Forward { name: new, ..(*old).clone() }.stored())
         }
+        Kind::BusinessService => {
+            let old = check::find::<BusinessService>(draft, id)?;
+            object::save(draft, Some(id), &BusinessService { name: new, ..(*old).clone() }.stored())
+        }
+        Kind::Tag => {
+            let old = check::find::<Tag>(draft, id)?;
+            object::save(draft, Some(id), &Tag { label: new, ..(*old).clone() }.stored())
+        }
         Kind::Webhook => {
             let old = check::find::<WebhookSubscription>(draft, id)?;
             object::save(
@@ -54,7 +64,10 @@ pub(super) fn apply(
             )
         }
         Kind::User | Kind::EventRule | Kind::Calendar | Kind::Feed | Kind::Token | Kind::Priority => {
-            Err(check::invalid(format!("files do not know {} by their names", kind.names().plural)))
+            Err(check::invalid(format!(
+                "{} are not identified by name in configuration files",
+                kind.names().plural
+            )))
         }
     };
     done.map(drop)

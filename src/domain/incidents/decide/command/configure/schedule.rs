@@ -104,6 +104,8 @@ fn update(draft: &mut Draft, old: &Arc<Schedule>, change: ScheduleChange) -> Res
         time_zone: change.time_zone.unwrap_or_else(|| old.time_zone.clone()),
         layers,
         overrides: Vec::new(),
+        // Files list teams by name, which must not reorder what Terraform has set.
+        team_order: old.team_order.clone(),
         created_at: old.created_at,
     };
     if (Schedule { overrides: old.overrides.clone(), ..new.clone() }) != **old {

@@ -50,7 +50,7 @@ fn apply_integration(
         Some((other, _)) => {
             let name = draft.state.services.get(&other).map(|it| it.name.to_string()).unwrap_or_default();
             return Err(check::invalid(format!(
-                "{path}.key: it is a key of the service `{name}`: remove that integration first, or use another key"
+                "{path}.key: already used by service `{name}`: remove that integration first, or use another key"
             )));
         }
         None if wanted.drawn => service
@@ -62,6 +62,9 @@ fn apply_integration(
     };
     if let Some(known) = known {
         integration::update(draft, id, known, Some(&wanted.name), &wanted.setup)?;
+        if let Some(vendor) = wanted.vendor {
+            integration::set_vendor(draft, id, known, vendor)?;
+        }
         return Ok(known);
     }
     let made = IntegrationId::from(check::next_object_id(draft)?);
@@ -69,7 +72,7 @@ fn apply_integration(
         name: wanted.name.clone(),
         kind: wanted.kind.clone(),
         routing_key: wanted.routing_key,
-        vendor: None,
+        vendor: wanted.vendor,
         setup: wanted.setup.clone(),
     };
     integration::create(draft, id, &new)?;

@@ -23,3 +23,9 @@ pub(super) fn apply(draft: &mut Draft, wanted: &DesiredTeam) -> Result<(), Rejec
     };
     team::create_or_update(draft, known, &change, members.as_deref())
 }
+
+pub(super) fn apply_parent(draft: &mut Draft, name: &str, parent: Option<&str>) -> Result<(), Rejection> {
+    let id = super::id_of::<Team>(draft, name, "name")?;
+    let parent = parent.map(|parent| super::id_of::<Team>(draft, parent, "parent")).transpose()?;
+    team::update(draft, id, &TeamChange { parent: Some(parent), ..TeamChange::default() }).map(drop)
+}

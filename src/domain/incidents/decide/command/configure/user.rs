@@ -7,7 +7,7 @@ use crate::command::{
 use crate::desired::{DesiredNotificationRule, DesiredUser};
 use crate::id::{ContactMethodId, UserId};
 use crate::incidents::decide::draft::Draft;
-use crate::user::{ContactMethod, NotificationRule, Occasion, Role, Urgency, User};
+use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Role, Urgency, User};
 
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredUser) -> Result<(), Rejection> {
     let known = super::user_by_email(draft, &wanted.email.fingerprint);
@@ -18,8 +18,11 @@ pub(super) fn apply(draft: &mut Draft, wanted: &DesiredUser) -> Result<(), Rejec
         }
         None => create(draft, wanted)?,
     };
-    for (index, method) in wanted.contact_methods.iter().flatten().enumerate() {
-        set_method(draft, id, method).map_err(|it| with_path(it, &format!("contact_methods[{index}]")))?;
+    let methods = wanted.contact_methods.as_deref().unwrap_or_default();
+    for (index, method) in methods.iter().enumerate() {
+        let existing = check::find::<User>(draft, id)?.method_described_by(method, methods).cloned();
+        set_method(draft, id, existing, method)
+            .map_err(|it| with_path(it, &format!("contact_methods[{index}]")))?;
     }
     match (&wanted.notification_rules, &wanted.contact_methods) {
         (Some(rules), _) => set_rules(draft, id, rules),
@@ -82,12 +85,41 @@ fn update(draft: &mut Draft, known: &User, wanted: &DesiredUser) -> Result<(), R
     user::update(draft, known.id, &change).map(|_| ())
 }
 
-fn set_method(draft: &mut Draft, id: UserId, wanted: &NewContactMethod) -> Result<(), Rejection> {
-    let user = check::find::<User>(draft, id)?;
-    let same = |it: &&ContactMethod| {
-        it.channel == wanted.channel && it.address.fingerprint == wanted.address.fingerprint
-    };
-    let Some(known) = user.contact_methods.iter().find(same) else {
+impl User {
+    /// The existing contact method that `wanted`, one of `all_wanted` in a configuration file, describes. That is the one
+    /// with its address, or else the one with its type and label, whose address the file changes.
+    pub fn method_described_by(
+        &self,
+        wanted: &NewContactMethod,
+        all_wanted: &[NewContactMethod],
+    ) -> Option<&ContactMethod> {
+        let has_address = |method: &ContactMethod, wanted: &NewContactMethod| {
+            method.channel == wanted.channel && method.address.fingerprint == wanted.address.fingerprint
+        };
+        if let Some(method) = self.contact_methods.iter().find(|method| has_address(method, wanted)) {
+            return Some(method);
+        }
+        let has_label = |channel: Channel, label: &str| {
+            channel == wanted.channel && label.eq_ignore_ascii_case(&wanted.label)
+        };
+        let mut unlisted = self.contact_methods.iter().filter(|method| {
+            has_label(method.channel, &method.label)
+                && !all_wanted.iter().any(|other| has_address(method, other))
+        });
+        let same_label = all_wanted.iter().filter(|other| has_label(other.channel, &other.label));
+        // A browser's push subscription belongs to that device, whatever it is called.
+        let is_unambiguous = same_label.count() == 1 && wanted.channel != Channel::WebPush;
+        unlisted.next().filter(|_| is_unambiguous && unlisted.next().is_none())
+    }
+}
+
+fn set_method(
+    draft: &mut Draft,
+    id: UserId,
+    existing: Option<ContactMethod>,
+    wanted: &NewContactMethod,
+) -> Result<(), Rejection> {
+    let Some(known) = existing else {
         return user::create_method(draft, id, wanted).map(|_| ());
     };
     let change = ContactMethodChange {
@@ -109,7 +141,7 @@ fn set_rules(draft: &mut Draft, id: UserId, wanted: &[DesiredNotificationRule]) 
     for (index, it) in wanted.iter().enumerate() {
         let contact_method = find_method(&user, it).ok_or_else(|| {
             check::invalid(format!(
-                "notification_rules[{index}].contact_method: the user has no such contact method: name one of its own"
+                "notification_rules[{index}].contact_method: must be one of this user's contact methods"
             ))
         })?;
         let fields =
@@ -119,8 +151,15 @@ fn set_rules(draft: &mut Draft, id: UserId, wanted: &[DesiredNotificationRule]) 
             None => missing.push((index, fields)),
         }
     }
-    for it in surplus {
-        notification_rule::delete(draft, id, it.id)?;
+    // Rules for browsers are created on the device, so a file that does not name them leaves them alone.
+    let is_for_device = |rule: &NotificationRule| {
+        user.contact_method(rule.contact_method).is_some_and(|method| {
+            let is_named = wanted.iter().any(|named| named.address == method.address.fingerprint);
+            method.channel == Channel::WebPush && !is_named
+        })
+    };
+    for rule in surplus.iter().filter(|rule| !is_for_device(rule)) {
+        notification_rule::delete(draft, id, rule.id)?;
     }
     for (index, fields) in missing {
         notification_rule::create(draft, id, &fields)

@@ -1,0 +1,81 @@
+//! Business services in files, and the dependencies of both kinds of services.
+
+use std::sync::Arc;
+
+use pd_base::kind::Kind;
+use pd_domain::business_service::BusinessService;
+use pd_domain::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::id::{ObjectId, ServiceId};
+use pd_domain::service::Service;
+use pd_domain::team::Team;
+use pd_wire::configuration::{self as file, SupportingService};
+
+use super::object::{ConfigObject, List};
+use super::reader::{Reader, each, path_of};
+use super::{ConfigContext, Secrets};
+
+impl ConfigObject for BusinessService {
+    type File = file::BusinessService;
+    const LIST: List<file::BusinessService> = |file| &mut file.business_services;
+    const NAME: fn(&file::BusinessService) -> &str = |business| &business.name;
+    const DELETION: fn(ObjectId) -> Deletion = |id| Deletion::Object(Kind::BusinessService, id);
+    const OMIT_IF_EMPTY: bool = true;
+
+    fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::BusinessService {
+        file::BusinessService {
+            name: self.name.to_string(),
+            description: self.description.as_deref().map(str::to_owned),
+            point_of_contact: self.point_of_contact.as_deref().map(str::to_owned),
+            team: self.team.map(|team| cx.name::<Team>(team)),
+            depends_on: cx.dependencies(&self.depends_on),
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, _: usize, given: &file::BusinessService) {
+        let new = Self {
+            description: given.description.as_deref().map(Arc::from),
+            point_of_contact: given.point_of_contact.as_deref().map(Arc::from),
+            ..Self::named(&given.name)
+        };
+        let references = given.team.iter().map(|team| (Kind::Team, team.trim().into())).collect();
+        let desired = DesiredObject { nth: 0, object: new.stored(), references };
+        reader.push(path_of(Kind::BusinessService, &given.name), Desired::Object(Box::new(desired)));
+        reader.dependencies(Kind::BusinessService, &given.name, given.depends_on.as_deref());
+    }
+}
+
+impl ConfigContext<'_> {
+    /// `None` if there are none.
+    pub(super) fn dependencies(self, depends_on: &[ObjectId]) -> Option<Vec<SupportingService>> {
+        let named = |id: &ObjectId| match self.state.business_services.get(id) {
+            Some(business) => {
+                SupportingService { service: None, business_service: Some(business.name.to_string()) }
+            }
+            None => SupportingService {
+                service: Some(self.name::<Service>(ServiceId::from(*id))),
+                business_service: None,
+            },
+        };
+        let mut all: Vec<_> = depends_on.iter().map(named).collect();
+        all.sort_by_cached_key(|named| (named.business_service.clone(), named.service.clone()));
+        (!all.is_empty()).then_some(all)
+    }
+}
+
+impl Reader<'_> {
+    /// Reads the `depends_on` list of a service or a business service.
+    pub(super) fn dependencies(&mut self, kind: Kind, name: &str, given: Option<&[SupportingService]>) {
+        let Some(given) = given else { return };
+        let path = format!("{}.depends_on", path_of(kind, name));
+        let supporting = each(&path, given, |path, named| match (&named.service, &named.business_service) {
+            (Some(name), None) => Some((Kind::Service, name.trim().into())),
+            (None, Some(name)) => Some((Kind::BusinessService, name.trim().into())),
+            _ => {
+                self.report(path, "expected either `service` or `business_service`");
+                None
+            }
+        });
+        self.deferred
+            .push((path, Desired::Dependencies { dependent: (kind, name.trim().into()), supporting }));
+    }
+}

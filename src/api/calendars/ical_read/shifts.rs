@@ -1,0 +1,100 @@
+//! Reads the events of a calendar as shifts, for `pd import rota`.
+
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::schedule::Span;
+
+use super::event::{self, SkipReason, TimeOff};
+use super::lines::{self, Component, Components, LINES_MAX};
+use super::times::ZoneNames;
+use super::zones::Zones;
+use super::{OFFS_MAX, WORK, ZONES_MAX, file_context};
+
+/// Whether an event shows as free or busy matters for time off, but not for a shift.
+const AVAILABILITY: [&str; 3] = ["TRANSP", "X-MICROSOFT-CDO-BUSYSTATUS", "X-MICROSOFT-CDO-INTENDEDSTATUS"];
+
+/// An event that is not canceled.
+#[derive(Debug)]
+pub struct ShiftEvent {
+    pub title: String,
+    /// Email addresses.
+    pub attendees: Vec<String>,
+    pub is_all_day: bool,
+    /// Why it cannot be read, as text that follows its title.
+    pub error: Option<String>,
+    occurrences: Vec<TimeOff>,
+    is_in_utc: bool,
+}
+
+impl ShiftEvent {
+    /// Its current and future occurrences, in order. `zone` applies to dates and to times without a zone.
+    pub fn spans(&self, zone: &Zone) -> Vec<Span> {
+        // Time off from midnight to midnight UTC counts as whole local days, but a shift may really start then.
+        let zone = if self.is_in_utc { &Zone::utc() } else { zone };
+        let mut spans: Vec<Span> = self.occurrences.iter().map(|occurrence| occurrence.span(zone)).collect();
+        spans.sort();
+        spans
+    }
+}
+
+/// # Errors
+/// The file is truncated or has too many events.
+pub fn read_shift_events(text: &str, home: &Zone, now: Timestamp) -> Result<Vec<ShiftEvent>, String> {
+    let is_availability = |line: &&str| {
+        let name = line.split([':', ';']).next().unwrap_or_default();
+        AVAILABILITY.iter().any(|known| known.eq_ignore_ascii_case(name))
+    };
+    let text =
+        lines::unfolded(text).lines().filter(|line| !is_availability(line)).collect::<Vec<_>>().join("\n");
+    let mut work = WORK;
+    let mut zones = Zones::default();
+    for zone in Components::of(&text).filter(|component| component.is("VTIMEZONE")).take(ZONES_MAX) {
+        zones.add(&zone, now, &mut work);
+    }
+    let context = file_context(&text, &zones, home, now);
+    let mut events = Vec::new();
+    let mut total = 0;
+    let mut components = Components::of(&text);
+    for component in components.by_ref().filter(|component| component.is("VEVENT")) {
+        let default = zones.find(component.calendar.number, component.calendar.zone);
+        let names =
+            ZoneNames { zones: &zones, calendar: component.calendar.number, default: default.as_ref() };
+        let read = if component.lines > LINES_MAX {
+            Err(SkipReason::Unreadable(format!("has more than {LINES_MAX} lines")))
+        } else {
+            event::read(&component, names, &context, &mut work)
+        };
+        let event = match read {
+            Ok(occurrences) => shift_event(&component, occurrences, None),
+            Err(SkipReason::Past) => shift_event(&component, Vec::new(), None),
+            Err(SkipReason::Unreadable(error)) => shift_event(&component, Vec::new(), Some(error)),
+            Err(SkipReason::Irrelevant(_)) => continue,
+        };
+        total += event.occurrences.len();
+        if total > OFFS_MAX {
+            return Err(format!(
+                "the calendar has more than {OFFS_MAX} upcoming events; export a shorter period"
+            ));
+        }
+        events.push(event);
+    }
+    if components.cut_off {
+        return Err("the calendar is truncated; download it again".to_owned());
+    }
+    Ok(events)
+}
+
+fn shift_event(component: &Component<'_>, occurrences: Vec<TimeOff>, error: Option<String>) -> ShiftEvent {
+    let start = component.value("DTSTART");
+    let is_all_day = !start.contains(['T', 't'])
+        || component.value("X-MICROSOFT-CDO-ALLDAYEVENT").eq_ignore_ascii_case("TRUE");
+    let attendees = component.all("ATTENDEE").map(|attendee| attendee.value.to_lowercase());
+    ShiftEvent {
+        title: component.value("SUMMARY").replace("\\n", " ").replace('\\', ""),
+        attendees: attendees.map(|address| address.trim_start_matches("mailto:").to_owned()).collect(),
+        is_all_day,
+        error,
+        occurrences,
+        is_in_utc: !is_all_day && start.ends_with(['Z', 'z']),
+    }
+}

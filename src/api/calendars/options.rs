@@ -1,0 +1,126 @@
+//! Merges the options in a request with those that a calendar already has.
+
+use std::sync::Arc;
+
+use pd_base::zone::Zone;
+use pd_domain::id::UserId;
+use pd_domain::schedule::Calendar;
+use pd_domain::schedule::calendar_filter::{CalendarFilter, EventMode, PeopleMode};
+use pd_wire::rest::feed::{self as wire, CalendarUpdate};
+
+use super::selection::Audience;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Error;
+use crate::rest::fields::{self, ids_of};
+
+const USER_AGENT_CHARS_MAX: usize = 255;
+
+/// The users, filter and time zone that result from a request. Fails unless the caller may manage those users' time off.
+pub(super) fn audience(
+    cx: &RequestContext,
+    old: Option<&Calendar>,
+    update: &CalendarUpdate,
+) -> Result<Audience, Error> {
+    let zone =
+        update.time_zone.as_ref().map(|name| fields::time_zone("calendar.time_zone", name)).transpose()?;
+    let listed: Option<Vec<UserId>> =
+        update.users.as_ref().map(|users| ids_of("calendar.users", users.iter())).transpose()?;
+    let all_users = update.all_users.unwrap_or(listed.is_none() && old.is_some_and(Calendar::has_all_users));
+    if all_users && listed.is_some() {
+        return Err(Error::invalid("calendar: specify either `users` or `all_users`, not both"));
+    }
+    let mut users = match listed {
+        Some(users) => users,
+        None if all_users => cx.state.users.keys().copied().collect(),
+        None => old.map(|old| old.users.clone()).unwrap_or_default(),
+    };
+    let mut seen = std::collections::BTreeSet::new();
+    users.retain(|user| seen.insert(*user));
+    cx.require_permission_for(super::only_user(&users).filter(|_| !all_users))?;
+
+    let is_requested = update.filter.is_some() || all_users;
+    let is_feed = update.ical.is_some() || update.url.is_some();
+    let base = match old {
+        // An unfiltered calendar keeps its meaning, apart from what the request changes.
+        Some(old) => old.filter.clone().or(is_requested.then(CalendarFilter::unfiltered)),
+        None => (is_requested || (is_feed && cx.state.has_format_7())).then(CalendarFilter::default),
+    };
+    let change = update.filter.clone().unwrap_or_default();
+    let filter = base.map(|base| merge(cx, CalendarFilter { all_users, ..base }, change)).transpose()?;
+    Ok(Audience { users, filter, zone: zone.map(|name| Zone::named_or_utc(&name)) })
+}
+
+fn merge(
+    cx: &RequestContext,
+    mut filter: CalendarFilter,
+    change: wire::CalendarFilter,
+) -> Result<CalendarFilter, Error> {
+    let invalid = |field: &str, value: &str, allowed: &str| {
+        Error::invalid(format!("calendar.filter.{field}: `{value}` is not {allowed}"))
+    };
+    filter.events = match change.events.as_deref() {
+        None => filter.events,
+        Some("auto") => EventMode::Auto,
+        Some("all") => EventMode::All,
+        Some(other) => return Err(invalid("events", other, "`auto` or `all`")),
+    };
+    filter.people = match change.people.as_deref() {
+        None => filter.people,
+        Some("auto") => PeopleMode::Auto,
+        Some("named") => PeopleMode::Named,
+        Some("all") => PeopleMode::All,
+        Some(other) => return Err(invalid("people", other, "`auto`, `named` or `all`")),
+    };
+    let trimmed = |terms: Vec<String>| {
+        terms.iter().map(|term| term.trim().to_owned()).filter(|term| !term.is_empty()).collect()
+    };
+    filter.include = change.include.map_or(filter.include, trimmed);
+    filter.exclude = change.exclude.map_or(filter.exclude, trimmed);
+    filter.only = change.only.map_or(filter.only, trimmed);
+    for (alias, user) in change.aliases {
+        let alias = alias.trim();
+        filter.aliases.retain(|known, _| known.to_lowercase() != alias.to_lowercase());
+        let Some(user) = user else { continue };
+        if !alias.chars().any(char::is_alphanumeric) {
+            return Err(invalid("aliases", alias, "a name or an email address"));
+        }
+        let id = user.parse().ok().filter(|id: &UserId| cx.state.users.contains_key(id));
+        filter
+            .aliases
+            .insert(alias.to_owned(), id.ok_or_else(|| invalid("aliases", &user, "the ID of a user"))?);
+    }
+    filter.check_limits().map_err(|error| Error::invalid(format!("calendar.filter: {error}")))?;
+    Ok(filter)
+}
+
+pub(super) fn show_filter(filter: &CalendarFilter) -> wire::CalendarFilter {
+    let events = match filter.events {
+        EventMode::Auto => "auto",
+        EventMode::All => "all",
+    };
+    let people = match filter.people {
+        PeopleMode::Auto => "auto",
+        PeopleMode::Named => "named",
+        PeopleMode::All => "all",
+    };
+    wire::CalendarFilter {
+        events: Some(events.to_owned()),
+        people: Some(people.to_owned()),
+        include: Some(filter.include.clone()),
+        exclude: Some(filter.exclude.clone()),
+        only: Some(filter.only.clone()),
+        aliases: filter.aliases.iter().map(|(alias, user)| (alias.clone(), Some(user.to_string()))).collect(),
+    }
+}
+
+pub(super) fn user_agent(old: Option<&Calendar>, update: &CalendarUpdate) -> Result<Option<Arc<str>>, Error> {
+    let Some(text) = update.user_agent.as_deref().map(str::trim) else {
+        return Ok(old.and_then(Calendar::url).and_then(|url| url.user_agent.clone()));
+    };
+    if text.len() > USER_AGENT_CHARS_MAX || !text.chars().all(|c| c == ' ' || c.is_ascii_graphic()) {
+        return Err(Error::invalid(format!(
+            "calendar.user_agent: must be at most {USER_AGENT_CHARS_MAX} printable ASCII characters"
+        )));
+    }
+    Ok((!text.is_empty()).then(|| text.into()))
+}

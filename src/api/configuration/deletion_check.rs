@@ -1,0 +1,38 @@
+//! `/deletion_checks`: tries a deletion on a copy of the state, for dry runs.
+
+use pd_base::kind::Kind;
+use pd_domain::business_service::BusinessService;
+use pd_domain::command::Operation;
+use pd_domain::maintenance::MaintenanceWindow;
+use pd_domain::policy::EscalationPolicy;
+use pd_domain::schedule::Schedule;
+use pd_domain::service::Service;
+use pd_domain::team::Team;
+use pd_domain::team_channel::TeamChannel;
+use pd_domain::user::User;
+use pd_wire::endpoint::Ids;
+
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::resource::Resource;
+
+pub(super) async fn check(cx: RequestContext, (collection, id): Ids) -> Reply<()> {
+    let operation = match Kind::of_plural(&collection) {
+        Some(Kind::User) => deletion::<User>(&cx, &id)?,
+        Some(Kind::Team) => deletion::<Team>(&cx, &id)?,
+        Some(Kind::TeamChannel) => deletion::<TeamChannel>(&cx, &id)?,
+        Some(Kind::Schedule) => deletion::<Schedule>(&cx, &id)?,
+        Some(Kind::Policy) => deletion::<EscalationPolicy>(&cx, &id)?,
+        Some(Kind::Service) => deletion::<Service>(&cx, &id)?,
+        Some(Kind::BusinessService) => deletion::<BusinessService>(&cx, &id)?,
+        Some(Kind::Window) => deletion::<MaintenanceWindow>(&cx, &id)?,
+        // Nothing refers to objects of the other kinds.
+        Some(_) => return Ok(()),
+        None => return Err(Error::unknown_id("collection", &collection)),
+    };
+    cx.try_out(operation).map(drop)
+}
+
+fn deletion<T: Resource>(cx: &RequestContext, id: &str) -> Result<Operation, Error> {
+    Ok(T::DELETE(cx.object::<T>(id)?.id()))
+}

@@ -1,0 +1,117 @@
+//! `POST /pages`: pages a user, team, service or escalation policy until someone acknowledges.
+
+use pd_domain::command::{CommandOutput, NewIncident, Operation};
+use pd_domain::id::{ObjectId, PolicyId, ServiceId, TeamId, UserId};
+use pd_domain::incidents::state::State;
+use pd_domain::service::OWN_SERVICE;
+use pd_domain::user::Urgency;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::page::{PageCreate, SentPage};
+
+use super::create::priority_of;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{id_of, urgency_of};
+
+pub(super) async fn send(mut cx: RequestContext, One(page): One<PageCreate>) -> Reply<One<SentPage>> {
+    let new = Box::new(new_incident(&cx, page)?);
+    // During a rolling upgrade the page cannot repeat yet, which is no reason to lose it.
+    let operation =
+        if cx.state.has_format_7() { Operation::SendPage(new) } else { Operation::CreateIncident(new) };
+    let CommandOutput::Incident(number) = cx.submit(operation, None).await? else {
+        return Err(Error::internal("sending a page returned an unexpected result"));
+    };
+    let found = cx.find(&number.to_string()).await?;
+    let incident = found.incident();
+    let assignees = incident.assignments.iter().map(|assignment| assignment.user);
+    let recipients = cx.view()?.paged_recipients(assignees, incident.urgency);
+    Ok(One(SentPage { incident: cx.show(&found)?, recipients }))
+}
+
+fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Error> {
+    let state = &*cx.state;
+    let target: ObjectId = id_of("page.target", &page.target)?;
+    let mut assignees = Vec::new();
+    let mut policy = None;
+    let usual_service = if state.users.contains_key(&UserId::from(target)) {
+        assignees.push(UserId::from(target));
+        first_service(state, policies_of(state, target.into()))
+    } else if let Some(service) = state.services.get(&ServiceId::from(target)) {
+        policy = Some(service.escalation_policy);
+        Some(service.id)
+    } else {
+        policy = Some(policy_of(state, target)?);
+        first_service(state, policy)
+    };
+    let service = match &page.service {
+        Some(service) => id_of("page.service", service)?,
+        None => {
+            let requester = cx.actor()?.user;
+            let oldest = || {
+                state
+                    .services
+                    .by_age()
+                    .find(|id| state.services.get(id).is_some_and(|service| !service.disabled))
+            };
+            usual_service
+                .or_else(|| first_service(state, policies_of(state, requester?)))
+                .or_else(oldest)
+                .ok_or_else(|| {
+                    Error::invalid("every service is disabled; enable one to open the incident on")
+                })?
+        }
+    };
+    Ok(NewIncident {
+        title: page.message.into(),
+        service,
+        urgency: Some(page.urgency.map_or(Urgency::High, urgency_of)),
+        priority: page.priority.map(|priority| priority_of(cx, &priority)).transpose()?,
+        details: page.details.filter(|details| !details.trim().is_empty()).map(Into::into),
+        incident_key: None,
+        assignees,
+        policy,
+        conference_bridge: None,
+    })
+}
+
+/// The target itself, or for a team, the first of its policies that a service uses.
+pub fn policy_of(state: &State, target: ObjectId) -> Result<PolicyId, Error> {
+    if let Some(policy) = state.policies.get(&PolicyId::from(target)) {
+        return Ok(policy.id);
+    }
+    let team = state.teams.get(&TeamId::from(target)).ok_or_else(|| {
+        Error::invalid(format!(
+            "page.target.id: no user, team, service or escalation policy has the ID {target}"
+        ))
+    })?;
+    let in_use = team.policies.iter().find(|policy| state.services.referrers(**policy).next().is_some());
+    in_use.or(team.policies.first()).copied().ok_or_else(|| {
+        Error::invalid(format!(
+            "team `{}` has no escalation policy; page one of its members instead",
+            team.name
+        ))
+    })
+}
+
+/// The policies that page a user, then those of the user's teams.
+fn policies_of(state: &State, user: UserId) -> impl Iterator<Item = PolicyId> {
+    let by_schedule =
+        state.schedules.referrers(user).flat_map(|schedule| state.policies.referrers(schedule.id));
+    let of_teams = state.teams.referrers(user).flat_map(|team| team.policies.iter().copied());
+    by_schedule
+        .chain(state.standing_levels(user).map(|(policy, _)| policy))
+        .map(|policy| policy.id)
+        .chain(of_teams)
+}
+
+/// The oldest enabled service of the first of these policies that has one. The service on which `pd` reports its own
+/// problems is never chosen.
+fn first_service(state: &State, policies: impl IntoIterator<Item = PolicyId>) -> Option<ServiceId> {
+    policies.into_iter().find_map(|policy| {
+        let usable = state
+            .services
+            .referrers(policy)
+            .filter(|service| !service.disabled && &*service.name != OWN_SERVICE);
+        usable.min_by_key(|service| service.created_at).map(|service| service.id)
+    })
+}

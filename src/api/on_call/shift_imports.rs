@@ -1,0 +1,124 @@
+//! `/shift_imports`: an addition of `pd`. Sets the shifts of several schedules with one command.
+
+use std::collections::BTreeSet;
+
+use pd_base::address;
+use pd_base::zone::Zone;
+use pd_domain::command::Operation;
+use pd_domain::desired::{Desired, DesiredSchedule, fold_name};
+use pd_domain::incidents::state::State;
+use pd_domain::schedule::changes::NewOverride;
+use pd_domain::schedule::moves::moves;
+use pd_domain::schedule::{Schedule, Span, clip};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::shift_import::{
+    ImportedSchedule, SCHEDULES_MAX, SHIFTS_MAX, ScheduleShifts, ShiftImport, ShiftImportCreate,
+};
+use pd_wire::rest::shifts::Effect;
+
+use crate::as_code::shift_changes;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::id_of;
+use crate::rest::ranges::parse_time;
+use crate::routes::Routes;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().add(endpoints::IMPORT_SHIFTS, import)
+}
+
+async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) -> Reply<One<ShiftImport>> {
+    check_size(&request)?;
+    let mut desired = Vec::new();
+    let mut ranges = Vec::new();
+    for (index, schedule) in request.schedules.iter().enumerate() {
+        ranges.push(parse(&cx.state, &format!("schedules[{index}]"), schedule, &mut desired)?);
+    }
+    let operation = Operation::Configure(desired);
+    let (Effect { unchanged, .. }, after) = cx.try_out(operation.clone())?;
+
+    // Unlike other changes, an import is reported for its whole range, and also for schedules that it creates.
+    let mut result = ShiftImport { effect: Effect { unchanged, ..Effect::default() }, schedules: Vec::new() };
+    let future = Span { start: cx.deps().clock.now(), ..Span::ALWAYS };
+    for (requested, range) in request.schedules.iter().zip(ranges) {
+        let Some(new) = after.schedules.with_name(&requested.name).next() else { continue };
+        let old = cx.state.schedules.get(&new.id).map(|old| &**old);
+        result.schedules.push(count_changes(old, new));
+        let Some(range) = clip(range, future) else { continue };
+        let old_shifts = old.map(|old| cx.state.resolve_schedule(old).shifts(range)).unwrap_or_default();
+        let moved = moves(&old_shifts, &after.resolve_schedule(new).shifts(range), range);
+        result.effect.moves.extend(shift_changes(&cx.state, &after, new, &moved));
+        result.effect.warnings.extend(cx.conflict_warnings(&after, new, &[range])?);
+    }
+    if !cx.query.flag("dry_run")? {
+        cx.submit(operation, None).await?;
+        result.effect.applied = true;
+    }
+    Ok(One(result))
+}
+
+fn check_size(request: &ShiftImportCreate) -> Result<(), Error> {
+    let schedules = &request.schedules;
+    let shifts: usize = schedules.iter().map(|schedule| schedule.shifts.len()).sum();
+    if schedules.len() > SCHEDULES_MAX || shifts > SHIFTS_MAX {
+        return Err(Error::invalid(format!(
+            "schedules: an import is limited to {SCHEDULES_MAX} schedules and {SHIFTS_MAX} shifts"
+        )));
+    }
+    let names: BTreeSet<String> = schedules.iter().map(|schedule| fold_name(&schedule.name)).collect();
+    if names.len() < schedules.len() {
+        return Err(Error::invalid("schedules: a schedule is listed twice"));
+    }
+    Ok(())
+}
+
+/// Adds one schedule's part of the command to `desired`, and returns its range.
+fn parse(
+    state: &State,
+    path: &str,
+    schedule: &ScheduleShifts,
+    desired: &mut Vec<Desired>,
+) -> Result<Span, Error> {
+    let zone = address::time_zone(&schedule.time_zone)
+        .map_err(|error| Error::invalid(format!("{path}.time_zone: {error}")))?;
+    let zone = Zone::named_or_utc(&zone);
+    let span = |path: &str, start: &str, end: &str| -> Result<Span, Error> {
+        Ok(Span {
+            start: parse_time(&zone, &format!("{path}.start"), start)?,
+            end: parse_time(&zone, &format!("{path}.end"), end)?,
+        })
+    };
+    let mut shifts = Vec::new();
+    for (index, shift) in schedule.shifts.iter().enumerate() {
+        let path = format!("{path}.shifts[{index}]");
+        let Span { start, end } = span(&path, &shift.start, &shift.end)?;
+        shifts.push(NewOverride { user: id_of(&format!("{path}.user"), &shift.user)?, start, end });
+    }
+    let name = schedule.name.trim();
+    if state.schedules.with_name(name).next().is_none() {
+        desired.push(Desired::Schedule(Box::new(DesiredSchedule {
+            name: name.into(),
+            description: None,
+            time_zone: zone.name().into(),
+            layers: Vec::new(),
+            teams: None,
+        })));
+    }
+    let range = span(path, &schedule.start, &schedule.end)?;
+    desired.push(Desired::Shifts { schedule: name.into(), range, shifts });
+    Ok(range)
+}
+
+fn count_changes(old: Option<&Schedule>, new: &Schedule) -> ImportedSchedule {
+    let old_overrides = old.map(|old| old.overrides.as_slice()).unwrap_or_default();
+    let old_ids: BTreeSet<_> = old_overrides.iter().map(|entry| entry.id).collect();
+    let kept: BTreeSet<_> = new.overrides.iter().map(|entry| (entry.id, entry.span())).collect();
+    let removed = old_overrides.iter().filter(|entry| !kept.contains(&(entry.id, entry.span())));
+    ImportedSchedule {
+        name: new.name.to_string(),
+        created: old.is_none(),
+        overrides_created: new.overrides.iter().filter(|entry| !old_ids.contains(&entry.id)).count(),
+        overrides_removed: removed.count(),
+    }
+}

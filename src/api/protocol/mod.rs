@@ -1,0 +1,7 @@
+//! The conventions of PagerDuty's API that need no state: errors, fields, query strings, links and JSON responses.
+
+pub mod error;
+pub(crate) mod fields;
+pub mod links;
+pub mod query;
+pub mod reply;

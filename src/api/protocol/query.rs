@@ -1,0 +1,230 @@
+//! Query strings as clients write them: arrays with and without brackets, booleans of four kinds, times of many forms.
+
+use std::str::FromStr;
+
+use jiff::tz::{TimeZone, TimeZoneDatabase};
+use pd_base::time::{Timestamp, parse_local};
+use pd_base::zone::Zone;
+use pd_wire::endpoint::Route;
+use pd_wire::rest::envelope::Page;
+use url::form_urlencoded;
+
+use super::error::Error;
+use super::fields::{not_a_time, time_zone};
+
+const LIMIT_MAX: u32 = 100;
+const LIMIT_DEFAULT: u32 = 25;
+/// Maximum of `offset + limit`.
+const DEPTH_MAX: u32 = 10_000;
+
+/// A parsed query string.
+#[derive(Clone, Debug, Default)]
+pub struct Query {
+    pairs: Vec<(String, String)>,
+    /// Debug builds check that handlers read only the parameters that their endpoint declares.
+    pub(crate) route: Option<Route>,
+}
+
+impl Query {
+    pub fn parse(text: &str) -> Self {
+        Self { pairs: form_urlencoded::parse(text.as_bytes()).into_owned().collect(), route: None }
+    }
+
+    /// All values of `name`, written as `name[]=a`, `name[0]=a` or `name=a`; empty ones are skipped.
+    pub fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        let is_index = |rest: &str| {
+            rest.strip_prefix('[')
+                .and_then(|rest| rest.strip_suffix(']'))
+                .is_some_and(|index| index.bytes().all(|b| b.is_ascii_digit()))
+        };
+        debug_assert!(self.route.is_none_or(|route| route.accepts(name)), "`{name}` is not declared");
+        self.pairs
+            .iter()
+            .filter(move |(key, _)| {
+                key.strip_prefix(name).is_some_and(|rest| rest.is_empty() || is_index(rest))
+            })
+            .map(|(_, value)| value.as_str())
+            .filter(|value| !value.is_empty())
+    }
+
+    /// The last value of `name`.
+    pub fn get<'a>(&'a self, name: &'a str) -> Option<&'a str> {
+        self.all(name).last()
+    }
+
+    /// Parses all values of `name`; `what` describes a value in errors.
+    pub(crate) fn parse_all<T: FromStr>(&self, name: &str, what: &str) -> Result<Vec<T>, Error> {
+        self.all(name)
+            .map(|text| text.parse().map_err(|_| Error::invalid(format!("{name}[]: `{text}` is not {what}"))))
+            .collect()
+    }
+
+    /// Whether `name` is true; false if it is not given.
+    pub(crate) fn flag(&self, name: &str) -> Result<bool, Error> {
+        match self.get(name).map(str::to_ascii_lowercase).as_deref() {
+            None | Some("false" | "0") => Ok(false),
+            Some("true" | "1") => Ok(true),
+            Some(other) => Err(Error::invalid(format!("{name}: expected true or false, got `{other}`"))),
+        }
+    }
+
+    /// Parses a time; without an offset it is in `time_zone`, or in UTC.
+    pub(crate) fn time(&self, name: &str) -> Result<Option<Timestamp>, Error> {
+        let Some(text) = self.get(name) else { return Ok(None) };
+        let wrong = || not_a_time(name, text);
+        let zone = self.time_zone()?;
+        // Some clients do not escape the `+` of an offset, which is then read as a space.
+        let mended = text.replace(' ', "+");
+        if let (Some(zone), Some(civil)) = (zone, parse_local(text)) {
+            let zoned = civil.to_zoned(zone).map_err(|_| wrong())?;
+            return Ok(Some(Timestamp::from_millis(zoned.timestamp().as_millisecond())));
+        }
+        Timestamp::parse(text).or_else(|| Timestamp::parse(&mended)).map(Some).ok_or_else(wrong)
+    }
+
+    pub(crate) fn zone(&self) -> Result<Option<Zone>, Error> {
+        let Some(name) = self.get("time_zone") else { return Ok(None) };
+        Ok(Some(Zone::named_or_utc(&time_zone("time_zone", name)?)))
+    }
+
+    fn time_zone(&self) -> Result<Option<TimeZone>, Error> {
+        let Some(name) = self.get("time_zone") else { return Ok(None) };
+        Ok(TimeZoneDatabase::bundled().get(&time_zone("time_zone", name)?).ok())
+    }
+
+    pub(crate) fn page(&self) -> Result<PageRequest, Error> {
+        let number = |name: &str, default: u32| match self.get(name) {
+            None => Ok(default),
+            Some(text) => text
+                .parse::<u64>()
+                .map(|n| u32::try_from(n).unwrap_or(u32::MAX))
+                .map_err(|_| Error::invalid(format!("{name}: `{text}` is not a non-negative integer"))),
+        };
+        // With an empty page, clients that continue at `offset + limit` would never end.
+        let limit = number("limit", LIMIT_DEFAULT)?.clamp(1, LIMIT_MAX);
+        let offset = number("offset", 0)?;
+        if offset.saturating_add(limit) > DEPTH_MAX {
+            return Err(Error::invalid(format!(
+                "offset: offset + limit must not exceed {DEPTH_MAX}; use a filter to narrow the results"
+            )));
+        }
+        Ok(PageRequest { limit, offset, count_total: self.flag("total")? })
+    }
+
+    /// Whether `include[]` has this name.
+    pub(crate) fn includes(&self, name: &str) -> bool {
+        self.all("include").any(|included| included == name)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct PageRequest {
+    /// From 1 to 100.
+    pub(crate) limit: u32,
+    pub(crate) offset: u32,
+    /// Whether to count the whole list.
+    pub(crate) count_total: bool,
+}
+
+impl PageRequest {
+    /// The paging fields of the answer.
+    pub(crate) fn page_info(self, more: bool, total: u64) -> Page {
+        Page { limit: self.limit, offset: self.offset, more, total: self.count_total.then_some(total) }
+    }
+
+    /// Takes the page from a list. Items after it are only read if they are to be counted.
+    pub(crate) fn take_page<T>(self, list: impl IntoIterator<Item = T>) -> (Vec<T>, Page) {
+        let mut list = list.into_iter();
+        let before = list.by_ref().take(self.offset as usize).count();
+        self.take_page_of_rest(list, || before)
+    }
+
+    /// The same for a list that skips the items before the page itself; `before` returns their number afterwards.
+    pub(crate) fn take_page_of_rest<T>(
+        self,
+        mut list: impl Iterator<Item = T>,
+        before: impl FnOnce() -> usize,
+    ) -> (Vec<T>, Page) {
+        let items: Vec<T> = list.by_ref().take(self.limit as usize).collect();
+        let after = if self.count_total { list.count() } else { usize::from(list.next().is_some()) };
+        let total = before() + items.len() + after;
+        (items, self.page_info(after > 0, total as u64))
+    }
+
+    /// The index after the page.
+    pub(crate) fn end(self) -> usize {
+        self.offset as usize + self.limit as usize
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use super::*;
+
+    #[test]
+    fn arrays_are_read_in_all_spellings() {
+        for text in
+            ["a[]=1&a[]=2", "a%5B%5D=1&a%5B%5D=2", "a=1&a=2", "a[0]=1&a[1]=2", "a=1&a[]=2&ab[]=3&a[x]=4&a="]
+        {
+            assert_eq!(Query::parse(text).all("a").collect::<Vec<_>>(), ["1", "2"], "{text}");
+        }
+        assert_eq!(Query::parse("").all("a").count(), 0);
+    }
+
+    #[test]
+    fn flags() {
+        for (text, flag) in [
+            ("", false),
+            ("t=true", true),
+            ("t=True", true),
+            ("t=1", true),
+            ("t=0", false),
+            ("t=false", false),
+        ] {
+            assert_eq!(Query::parse(text).flag("t").unwrap(), flag, "{text}");
+        }
+        assert!(Query::parse("t=yes").flag("t").is_err());
+    }
+
+    #[test]
+    fn pages_are_clamped_and_bounded() {
+        for (text, page) in [
+            ("", Ok((25, 0, false))),
+            ("limit=100&offset=9900&total=true", Ok((100, 9900, true))),
+            ("limit=0", Ok((1, 0, false))),
+            ("limit=99999999999", Ok((100, 0, false))),
+            ("offset=9976", Err("offset")),
+            ("offset=99999999999", Err("offset")),
+            ("limit=-1", Err("limit")),
+            ("offset=x", Err("offset")),
+            ("total=maybe", Err("total")),
+        ] {
+            let asked = Query::parse(text).page().map(|ask| (ask.limit, ask.offset, ask.count_total));
+            match page {
+                Ok(page) => assert_eq!(asked.unwrap(), page, "{text}"),
+                Err(name) => {
+                    assert!(format!("{:?}", asked.unwrap_err()).contains(&format!("{name}: ")), "{text}")
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn times_without_a_zone_are_in_the_one_that_is_asked_for() {
+        for (text, iso) in [
+            ("since=2026-01-05", "2026-01-05T00:00:00Z"),
+            ("since=2026-01-05&time_zone=Europe/Berlin", "2026-01-04T23:00:00Z"),
+            ("since=2026-01-05T08:00&time_zone=Europe/Berlin", "2026-01-05T07:00:00Z"),
+            ("since=2026-01-05T08:00:00Z&time_zone=Europe/Berlin", "2026-01-05T08:00:00Z"),
+            ("since=2026-01-05T08:00:00+01:00", "2026-01-05T07:00:00Z"),
+            ("since=2026-01-05T08:00:00%2B0100", "2026-01-05T07:00:00Z"),
+        ] {
+            assert_eq!(Query::parse(text).time("since").unwrap().unwrap().to_iso(), iso, "{text}");
+        }
+        for text in ["since=soon", "since=2026-01-05&time_zone=Nowhere"] {
+            assert!(Query::parse(text).time("since").is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! Successful answers.
+
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderValue, StatusCode, header};
+use serde::Serialize;
+
+use super::error::Error;
+
+const JSON: HeaderValue = HeaderValue::from_static("application/json; charset=utf-8");
+
+/// A response with this body. `()` and `None` have no body, which turns 200 into 204.
+pub fn json(status: StatusCode, body: &impl Serialize) -> Response {
+    from_json(status, serde_json::to_vec(body))
+}
+
+fn from_json(status: StatusCode, json: serde_json::Result<Vec<u8>>) -> Response {
+    match json {
+        Ok(json) if json != b"null" => (status, [(header::CONTENT_TYPE, JSON)], json).into_response(),
+        Ok(_) if status == StatusCode::OK => StatusCode::NO_CONTENT.into_response(),
+        Ok(_) => status.into_response(),
+        // Only a defect leads here; the error consists of strings, which can always be serialized.
+        Err(error) => Error::internal(format!("failed to serialize the response: {error}")).into_response(),
+    }
+}

@@ -1,0 +1,45 @@
+//! Times and time ranges in requests, and the limits on rendering shifts.
+
+use std::time::Duration;
+
+use pd_base::time::{Timestamp, parse_local};
+use pd_base::zone::Zone;
+use pd_domain::schedule::Span;
+
+use super::error::Error;
+use super::fields::timestamp;
+
+/// Maximum length of a range that is rendered.
+const RANGE_MAX: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+/// Maximum cost of rendering one answer, in the units of `Schedule::cost`; more takes seconds.
+pub(crate) const COST_MAX: u64 = 2_000_000;
+
+pub(crate) fn check_length(range: Span) -> Result<(), Error> {
+    if range.end < range.start {
+        return Err(Error::invalid("until: must not be before `since`"));
+    }
+    if range.end.since(range.start) > RANGE_MAX {
+        let days = RANGE_MAX.as_secs() / 86_400;
+        return Err(Error::invalid(format!("until: must be at most {days} days after `since`")));
+    }
+    Ok(())
+}
+
+/// Refuses to render what would delay other requests.
+pub(crate) fn check_cost(cost: u64) -> Result<(), Error> {
+    if cost > COST_MAX {
+        return Err(Error::invalid("until: the range has too many shifts; request a shorter range"));
+    }
+    Ok(())
+}
+
+/// Parses a time, to the second. Without an offset it is local time in `zone`, and must exist there.
+pub(crate) fn parse_time(zone: &Zone, path: &str, text: &str) -> Result<Timestamp, Error> {
+    let at = match parse_local(text) {
+        Some(civil) => zone
+            .exact(civil)
+            .map_err(|skipped| Error::invalid(format!("{path}: {text} in {} {skipped}", zone.name())))?,
+        None => timestamp(path, text)?,
+    };
+    Ok(at.whole_second())
+}

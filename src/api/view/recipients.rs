@@ -1,0 +1,62 @@
+//! Who messages are sent to, and where, so that clients can report it.
+
+use pd_base::time::Timestamp;
+use pd_domain::id::{ContactMethodId, UserId};
+use pd_domain::incidents::decide::page_steps;
+use pd_domain::status_update::UpdateRecipients;
+use pd_domain::user::{Channel, ContactMethod, Urgency, User};
+use pd_wire::rest::status_update::{Destination, Recipient, Recipients};
+
+use super::View;
+use super::timeline_text::channel_name;
+
+impl View<'_> {
+    pub(crate) fn recipients(&self, stored: &UpdateRecipients) -> Recipients {
+        let team_channels = stored.team_channels.iter().map(|(_, name)| name.to_string()).collect();
+        let mut recipients = Recipients { team_channels, ..Recipients::default() };
+        for (id, methods) in &stored.users {
+            let user = self.state.users.get(id);
+            let destinations = user.map(|user| self.destinations(user, methods)).unwrap_or_default();
+            if destinations.is_empty() {
+                recipients.unreachable_users.push(self.reference(*id));
+            } else {
+                recipients.users.push(Recipient { user: self.reference(*id), destinations });
+            }
+        }
+        recipients
+    }
+
+    /// Where a page of this urgency goes for each of these users.
+    pub fn paged_recipients(&self, users: impl IntoIterator<Item = UserId>, urgency: Urgency) -> Recipients {
+        let methods_of = |id: UserId| {
+            let steps = self.state.users.get(&id).map(|user| page_steps(user, urgency, Timestamp::EPOCH));
+            (id, steps.into_iter().flatten().map(|step| step.contact.id).collect())
+        };
+        self.recipients(&UpdateRecipients {
+            users: users.into_iter().map(methods_of).collect(),
+            team_channels: Vec::new(),
+        })
+    }
+
+    /// Skips contact methods that no provider can send to.
+    fn destinations(&self, user: &User, methods: &[ContactMethodId]) -> Vec<Destination> {
+        let mut destinations = Vec::new();
+        for method in methods.iter().filter_map(|id| user.contact_method(*id)) {
+            let destination = self.destination(user, method);
+            if self.channels.contains(&method.channel) && !destinations.contains(&destination) {
+                destinations.push(destination);
+            }
+        }
+        destinations
+    }
+
+    pub(crate) fn destination(&self, user: &User, method: &ContactMethod) -> Destination {
+        // Other addresses are URLs, topics and keys, which are secret or mean nothing to a reader.
+        let is_readable = matches!(method.channel, Channel::Email | Channel::Sms | Channel::Phone);
+        let address = is_readable.then(|| {
+            let country_code = method.country_code.map(|code| format!("+{code} ")).unwrap_or_default();
+            country_code + &self.contact_method(user, method).address
+        });
+        Destination { channel: channel_name(method.channel).to_owned(), address }
+    }
+}

@@ -1,0 +1,65 @@
+//! The app's files, which need no session.
+
+use std::sync::{Arc, LazyLock};
+
+use axum::Router;
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::get;
+use http::{HeaderMap, StatusCode, header};
+use pd_api::html::{self, Notice, notice};
+use pd_api::rest::auth::sha256_hex;
+use pd_api::rest::context::Api;
+
+use super::delivery::compress;
+
+pub(crate) const STYLE: &str = include_str!("assets/app.css");
+const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
+
+/// Comments are a fifth of the compressed script, which must fit in the first round trip together with a page.
+static SCRIPT: LazyLock<String> = LazyLock::new(|| without_comment_lines(include_str!("assets/app.js")));
+
+/// The security headers of a page that loads these files.
+pub(crate) fn page_headers(referrer_policy: &'static str) -> html::Headers {
+    const SOURCES: &str = "script-src 'self'; connect-src 'self'; img-src 'self'; manifest-src 'self'";
+    static POLICY: LazyLock<String> = LazyLock::new(|| html::content_policy(&[html::STYLE, STYLE], SOURCES));
+    html::headers(&POLICY, referrer_policy)
+}
+
+/// It changes with the script, so browsers keep that for good.
+pub(crate) fn script_path() -> &'static str {
+    static PATH: LazyLock<String> = LazyLock::new(|| format!("/app/app.js?{}", &sha256_hex(&SCRIPT)[..12]));
+    &PATH
+}
+
+pub(crate) fn router() -> Router<Arc<Api>> {
+    let file = |kind: &'static str, kept: &'static str, bytes: &'static [u8]| {
+        let headers = [
+            (header::CONTENT_TYPE, kind),
+            (header::CACHE_CONTROL, kept),
+            (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        ];
+        get(move |asked: HeaderMap| async move { compress(&asked, (headers, bytes).into_response()).await })
+    };
+    Router::new()
+        .route("/app/app.js", file(JAVASCRIPT, "max-age=31536000, immutable", SCRIPT.as_bytes()))
+        .route("/app/worker.js", file(JAVASCRIPT, "no-cache", include_bytes!("assets/worker.js")))
+        .route(
+            "/app/manifest.json",
+            file("application/manifest+json", "no-cache", include_bytes!("assets/manifest.json")),
+        )
+        .route("/app/icon.png", file("image/png", "max-age=86400", include_bytes!("assets/icon.png")))
+        .route("/app/offline", get(offline))
+}
+
+/// Leaves them blank, so that line numbers in a browser's errors match the source.
+fn without_comment_lines(script: &str) -> String {
+    let is_comment = |line: &str| ["//", "/*", "*"].iter().any(|start| line.trim_start().starts_with(start));
+    Vec::from_iter(script.lines().map(|line| if is_comment(line) { "" } else { line })).join("\n")
+}
+
+/// The worker keeps it, and shows it instead of any page that does not come.
+async fn offline() -> Response {
+    let text = "This device cannot reach pd, so nothing can be acknowledged here. Check your network or \
+     VPN. You can still respond by SMS or voice call.";
+    notice(StatusCode::OK, &Notice::new("No connection", text).leading_to("Try again", String::new()))
+}

@@ -1,0 +1,121 @@
+//! What surrounds each screen: the sections, and what the last form has done.
+
+use askama::Template;
+use http::StatusCode;
+use pd_api::rest::error::Reply;
+use pd_domain::action::UNDO_WITHIN;
+use pd_wire::buffer::BufferedAlert;
+
+use super::outcome::Outcome;
+use super::visit::Visit;
+use crate::sign_in::browser::render;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Section {
+    /// Below `/app/`.
+    pub(crate) path: &'static str,
+    pub(crate) label: &'static str,
+    /// The numbers of the terminal UI's screens, where it has them.
+    pub(crate) key: char,
+    /// A path in a square of 24.
+    pub(crate) icon: &'static str,
+}
+
+const fn section(path: &'static str, label: &'static str, key: char, icon: &'static str) -> Section {
+    Section { path, label, key, icon }
+}
+
+pub(crate) const NOW: Section = section("", "Now", '0', "M3 12h4l3-7 4 14 3-7h4");
+pub(crate) const INCIDENTS: Section =
+    section("incidents", "Incidents", '1', "M12 4 3 20h18zM12 10v5M12 17.4v.1");
+pub(crate) const ON_CALL: Section = section("on_call", "On call", '2', "M4 6h16v14H4zM4 11h16M8 3v5M16 3v5");
+pub(crate) const PAGE: Section =
+    section("page", "Page someone", 'p', "M4 17h16l-2-3v-4a6 6 0 0 0-12 0v4zM10 20h4");
+pub(crate) const SERVICES: Section =
+    section("services", "Services", '3', "M4 5h16v6H4zM4 14h16v6H4zM7 8h1M7 17h1");
+pub(crate) const REPORTS: Section = section("reports", "Reports", '4', "M5 20v-8M12 20V5M19 20V9");
+pub(crate) const ME: Section = section("me", "Me", '5', "M4 21a8 7 0 0 1 16 0M12 3a4 4 0 1 0 .1 0");
+
+/// In reach of a thumb, and the others.
+pub(crate) const NAVIGATION: [(&str, &str, &[Section]); 2] =
+    [("near", "Main", &[NOW, INCIDENTS, ON_CALL, PAGE]), ("far", "More", &[SERVICES, REPORTS, ME])];
+
+pub(crate) struct Frame {
+    /// What paths begin with: a proxy may serve `pd` below one.
+    pub(crate) root: String,
+    pub(crate) section: Section,
+    pub(crate) title: String,
+    /// This page without what was done, for forms that lead back to it.
+    pub(crate) here: String,
+    pub(crate) zone: String,
+    /// Incidents that wait for the user.
+    pub(crate) waiting: usize,
+    pub(crate) outcome: Option<Outcome>,
+    pub(crate) offers_undo: bool,
+    pub(crate) may_respond: bool,
+    pub(crate) can_page: bool,
+    pub(crate) outage: Option<Outage>,
+}
+
+/// The alerts that this server has buffered during a database outage.
+pub(crate) struct Outage {
+    pub(crate) banner: String,
+    pub(crate) alerts: Vec<String>,
+}
+
+impl Visit {
+    /// `below` continues the section's path.
+    pub(crate) fn frame(&self, section: Section, below: &str) -> Frame {
+        let outcome = self.outcome();
+        let last = self.cx.state.last_actions.get(&self.user.id);
+        let is_undoable =
+            last.is_some_and(|action| action.what.is_undoable() && self.now.since(action.at) < UNDO_WITHIN);
+        Frame {
+            root: self.browser.root(),
+            section,
+            title: section.label.to_owned(),
+            here: format!("/app/{}{below}", section.path),
+            zone: self.reader.zone.name().to_owned(),
+            waiting: self.cx.state.waiting_for(self.user.id).count(),
+            offers_undo: is_undoable
+                && self.may_respond()
+                && outcome.as_ref().is_some_and(|outcome| outcome.can_undo),
+            outcome,
+            may_respond: self.may_respond(),
+            can_page: self.cx.deps().process.borrow().health.ready,
+            outage: self.outage(),
+        }
+    }
+
+    fn outage(&self) -> Option<Outage> {
+        let process = self.cx.deps().process.borrow();
+        let buffer = process.buffer.as_ref()?;
+        let describe = |alert: &BufferedAlert| {
+            let since = self.time_of(&alert.arrived_at);
+            format!("{} ({}, {}, since {since})", alert.title, alert.service, alert.status)
+        };
+        let mut alerts: Vec<_> = buffer.alerts.iter().map(describe).collect();
+        if buffer.more_alerts > 0 {
+            alerts.push(format!("and {} more", buffer.more_alerts));
+        }
+        Some(Outage { banner: buffer.banner(&process.node)?, alerts })
+    }
+}
+
+pub(crate) fn show(page: &impl Template) -> Reply {
+    Ok(render(StatusCode::OK, page))
+}
+
+/// A link in a row of them, of which one is the present page.
+pub(crate) struct Tab {
+    pub(crate) href: String,
+    pub(crate) label: String,
+    pub(crate) is_current: bool,
+}
+
+/// `?a=b`, without empty values; nothing if all are.
+pub(crate) fn query(pairs: &[(&str, &str)]) -> String {
+    let given = pairs.iter().filter(|(_, value)| !value.is_empty());
+    let text = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+    if text.is_empty() { text } else { format!("?{text}") }
+}

@@ -1,0 +1,203 @@
+//! `/app/incidents/N`: one incident. Its summary and primary action fit on the first screen of a phone.
+
+use askama::Template;
+use axum::extract::Path;
+use pd_api::incidents::briefing::{Briefing, shorten, web_link};
+use pd_api::incidents::summary::summarize;
+use pd_api::rest::error::Reply;
+use pd_api::routes::Routes;
+use pd_api::view::View;
+use pd_api::view::timeline_text::{after_colon, agent_name};
+use pd_base::details::capitalised;
+use pd_domain::access::Access::Observe;
+use pd_domain::id::UserId;
+use pd_domain::incident::{Incident, LogEntryKind};
+use pd_domain::responder::Reply as ResponderReply;
+use pd_wire::endpoints;
+use pd_wire::param::TIME_ZONE;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::summary::IncidentSummary;
+
+use super::frame::{self, Frame, INCIDENTS};
+use super::incident_controls::{Controls, Fields};
+use super::incident_story::{self, Alerts, Reasons, Timeline};
+use super::row::{Row, name_some};
+use super::visit::Visit;
+
+const NAMES_MAX: usize = 6;
+/// The heading shows three lines on a phone. A longer title is repeated in full further down.
+const HEADING_CHARS_MAX: usize = 60;
+/// The timeline has the rest of each.
+const REQUEST_BYTES_MAX: usize = 160;
+const NOTE_BYTES_MAX: usize = 400;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/app/incidents/{id}", Observe, show)
+}
+
+#[derive(Template)]
+#[template(path = "incident.html")]
+struct IncidentPage<'a> {
+    frame: &'a Frame,
+    row: Row,
+    /// Who acknowledged or resolved it and when, in a sentence.
+    status: String,
+    /// Who is waiting for the reader's help, and why.
+    request: Option<String>,
+    briefing: Briefing,
+    /// The rest of the summary, as labels and values.
+    highlights: Vec<(&'static str, String)>,
+    controls: Controls<'a>,
+    alerts: Alerts,
+    /// Lists of related things, each with its heading.
+    related: [(&'static str, Vec<Related>); 3],
+    timeline: Timeline,
+    facts: Vec<(&'static str, String)>,
+    reasons: Vec<Reasons>,
+    is_archived: bool,
+}
+
+/// A link, a recent change or an earlier occurrence.
+struct Related {
+    text: String,
+    href: Option<String>,
+    /// May be empty.
+    description: String,
+}
+
+async fn show(visit: Visit, Path(id): Path<String>) -> Reply {
+    let found = visit.cx.find(&id).await?;
+    let incident = found.incident();
+    let explain = endpoints::EXPLAIN_INCIDENT.call_at(&incident.number.to_string());
+    let One(explanation) = visit.call(explain.with(TIME_ZONE, visit.reader.zone.name())).await?;
+    let mut summary = summarize(&visit.cx, &found).await?;
+    let alerts = Alerts::load(&visit, &found, std::mem::take(&mut summary.alert_groups)).await;
+
+    let view = visit.reader.localize(visit.cx.view_of(found.closed())?);
+    let title = format!("#{} {}", incident.number, incident.title);
+    let frame = Frame { title, ..visit.frame(INCIDENTS, &format!("/{}", incident.number)) };
+    let fields = Fields::new(&visit, &view, incident, &summary.audience);
+    let wants_full_timeline = visit.cx.query.get("timeline") == Some("full");
+    frame::show(&IncidentPage {
+        frame: &frame,
+        row: Row::new(&view, incident),
+        status: capitalised(&visit.reader.status(&view, incident)),
+        request: pending_request(&view, incident, visit.user.id),
+        briefing: Briefing::new(&view, incident, |at| visit.time(at)),
+        highlights: highlights(&view, incident, &summary),
+        controls: Controls::new(&visit, incident, &frame, &fields),
+        alerts,
+        related: [
+            ("Links", links(incident)),
+            ("Recent changes", changes(&visit, &summary)),
+            ("Earlier occurrences", earlier(&visit, &summary)),
+        ],
+        timeline: Timeline::new(&visit, &view, incident, wants_full_timeline),
+        facts: facts(&visit, &view, incident, &summary),
+        reasons: incident_story::reasons(&visit, explanation),
+        is_archived: found.closed().is_some(),
+    })
+}
+
+/// `ann requested your help: …`, until this user replies.
+pub(crate) fn pending_request(view: &View<'_>, incident: &Incident, user: UserId) -> Option<String> {
+    let mut responders = incident.responders.iter().filter(|_| incident.is_open());
+    let request =
+        responders.find(|responder| responder.user == user && responder.reply == ResponderReply::Pending)?;
+    let requester = agent_name(view, incident, request.requested_by);
+    Some(format!(
+        "{requester} requested your help{}",
+        after_colon(&shorten(&request.message, REQUEST_BYTES_MAX))
+    ))
+}
+
+fn highlights(
+    view: &View<'_>,
+    incident: &Incident,
+    summary: &IncidentSummary,
+) -> Vec<(&'static str, String)> {
+    let mut highlights = if incident.is_open() {
+        let assignees = incident.assignments.iter().map(|assignment| view.name(assignment.user).into_owned());
+        vec![
+            ("Assigned to", name_some(&Vec::from_iter(assignees), NAMES_MAX)),
+            ("Responders", name_some(&responders(view, incident), NAMES_MAX)),
+        ]
+    } else {
+        let people = summary.people.iter().map(|person| person.user.name().to_owned());
+        vec![
+            ("People", name_some(&Vec::from_iter(people), NAMES_MAX)),
+            ("Resolution", shorten(summary.resolution.as_deref().unwrap_or_default(), NOTE_BYTES_MAX)),
+        ]
+    };
+    highlights.push(("Description", incident.details.as_deref().unwrap_or_default().to_owned()));
+    highlights.retain(|(_, value)| !value.is_empty());
+    highlights
+}
+
+/// Those who have joined come first.
+fn responders(view: &View<'_>, incident: &Incident) -> Vec<String> {
+    let mut names = Vec::new();
+    for (reply, suffix) in [
+        (ResponderReply::Joined, ""),
+        (ResponderReply::Pending, " (requested)"),
+        (ResponderReply::Declined, " (declined)"),
+    ] {
+        let matching = incident.responders.iter().filter(|responder| responder.reply == reply);
+        names.extend(matching.map(|responder| format!("{}{suffix}", view.name(responder.user))));
+    }
+    names
+}
+
+fn facts(
+    visit: &Visit,
+    view: &View<'_>,
+    incident: &Incident,
+    summary: &IncidentSummary,
+) -> Vec<(&'static str, String)> {
+    let mut facts = Vec::new();
+    if incident.title.chars().count() > HEADING_CHARS_MAX {
+        facts.push(("Title", incident.title.to_string()));
+    }
+    let mut policy = view.name(incident.policy).into_owned();
+    let level = view.state.escalation_level(incident);
+    if let Some(current) = view.state.policies.get(&incident.policy).filter(|_| level > 0) {
+        policy += &format!(", level {level} of {}", current.rules.len());
+    }
+    facts.push(("Service", view.name(incident.service).into_owned()));
+    facts.push(("Policy", policy));
+    facts.push(("Opened", visit.time(incident.created_at)));
+    if let Some(at) = &summary.first_acknowledged_at {
+        facts.push(("Acknowledged", visit.time_of(at)));
+    }
+    facts
+}
+
+fn links(incident: &Incident) -> Vec<Related> {
+    let links = incident.timeline.iter().filter_map(|entry| {
+        let LogEntryKind::Linked { href, text } = &entry.what else { return None };
+        let text = if text.is_empty() { href } else { text };
+        Some(Related { text: text.to_string(), href: web_link(href), description: String::new() })
+    });
+    links.collect()
+}
+
+fn changes(visit: &Visit, summary: &IncidentSummary) -> Vec<Related> {
+    let changes = summary.changes.iter().map(|change| Related {
+        text: change.summary.clone(),
+        href: change.href.as_deref().and_then(web_link),
+        description: visit.time_of(&change.made_at),
+    });
+    changes.collect()
+}
+
+fn earlier(visit: &Visit, summary: &IncidentSummary) -> Vec<Related> {
+    let earlier = summary.earlier.iter().map(|earlier| {
+        let note = shorten(earlier.note.as_deref().unwrap_or_default(), NOTE_BYTES_MAX);
+        Related {
+            text: format!("#{} · {}", earlier.incident_number, visit.time_of(&earlier.created_at)),
+            href: Some(format!("{}/app/incidents/{}", visit.browser.root(), earlier.incident_number)),
+            description: format!("{}{}", earlier.outcome, after_colon(&note)),
+        }
+    });
+    earlier.collect()
+}

@@ -1,0 +1,144 @@
+//! Reads and checks the forms about incidents. `incident_changes` carries them out.
+
+use pd_api::rest::error::{Error, Reply};
+use pd_api::rest::query::Query;
+use pd_api::routes::Routes;
+use pd_domain::access::Access::Respond;
+use pd_wire::endpoint::{BodyLimit, SelfService, undocumented};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::undo::action_noun;
+use strum::{AsRefStr, EnumString};
+
+use super::incident_changes;
+use super::outcome::Outcome;
+use super::row::counted;
+use super::visit::Visit;
+
+/// As many as one request may change.
+pub(crate) const CHOSEN_MAX: usize = pd_api::incidents::MANY_MAX;
+const BULK_TEXT_BYTES_MAX: usize = 4 << 10;
+
+pub(crate) fn routes() -> Routes {
+    let form = undocumented("POST", "/app/incidents", Respond).limit(BodyLimit::Document).or_self(SelfService::CheckedByHandler("the caller's own subscriptions, and incidents where the caller is an assignee or requested responder"));
+    Routes::default().add_raw(form, act).post("/app/undo", Respond, undo)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, AsRefStr, EnumString)]
+#[strum(serialize_all = "snake_case")]
+pub(crate) enum Act {
+    Acknowledge,
+    Unacknowledge,
+    Resolve,
+    Snooze,
+    Escalate,
+    Assign,
+    /// Assigns the incident to the reader.
+    TakeOver,
+    Raise,
+    Lower,
+    Priority,
+    Rename,
+    Lead,
+    Bridge,
+    /// Merges the selected incidents into the oldest of them.
+    Merge,
+    /// Merges the incidents whose numbers were typed into this one.
+    MergeHere,
+    Note,
+    Update,
+    Link,
+    Ask,
+    Join,
+    Decline,
+    Subscribe,
+    Unsubscribe,
+    Rate,
+}
+
+impl Act {
+    /// The REST API then checks that the incident concerns them.
+    pub(crate) fn is_open_to_observers(self) -> bool {
+        use Act::{
+            Acknowledge, Decline, Escalate, Join, Note, Rate, Resolve, Snooze, Subscribe, Unsubscribe,
+        };
+        matches!(
+            self,
+            Acknowledge
+                | Resolve
+                | Snooze
+                | Escalate
+                | Note
+                | Rate
+                | Join
+                | Decline
+                | Subscribe
+                | Unsubscribe
+        )
+    }
+}
+
+pub(crate) struct Form {
+    pub(crate) act: Act,
+    /// In order; at least one.
+    pub(crate) numbers: Vec<u64>,
+    /// What was chosen beside the act.
+    pub(crate) value: String,
+    pub(crate) text: String,
+}
+
+async fn act(mut visit: Visit, body: String) -> Reply {
+    let fields = Query::parse(&body);
+    let field = |name| fields.get(name).unwrap_or_default();
+    let act: Act =
+        field("act").parse().map_err(|_| Error::invalid("the form is missing an action; reload the page"))?;
+    if !act.is_open_to_observers() {
+        visit.cx.require_permission_for(None)?;
+    }
+    // The request repeats the text for each incident, so both are bounded first.
+    let mut numbers = parse_numbers(fields.all("n"), "select an incident first")?;
+    if numbers.len() > 1 && field("text").len() + field("value").len() > BULK_TEXT_BYTES_MAX {
+        return Err(Error::too_large("the text is too long to apply to multiple incidents"));
+    }
+    // Without JavaScript, "Select all" and a row's checkbox can both name an incident.
+    numbers.dedup();
+    visit.form_id = fields.get("form").map(str::to_owned);
+    let form =
+        Form { act, numbers, value: field("value").to_owned(), text: field("text").replace("\r\n", "\n") };
+    let outcome = incident_changes::perform(&mut visit, &form).await?;
+    Ok(visit.done(field("back"), outcome))
+}
+
+/// Parses lists such as `12, #13 14` into at least one number, in order.
+pub(crate) fn parse_numbers<'a>(
+    lists: impl IntoIterator<Item = &'a str>,
+    hint: &str,
+) -> Result<Vec<u64>, Error> {
+    let words =
+        lists.into_iter().flat_map(|list| list.split([',', ' ', '#'])).filter(|word| !word.is_empty());
+    let parsed: Result<Vec<u64>, _> = words.take(CHOSEN_MAX + 1).map(str::parse).collect();
+    let mut numbers =
+        parsed.ok().filter(|numbers| !numbers.is_empty()).ok_or_else(|| Error::invalid(hint))?;
+    if numbers.len() > CHOSEN_MAX {
+        return Err(Error::too_large(format!("select at most {CHOSEN_MAX} incidents")));
+    }
+    numbers.sort_unstable();
+    Ok(numbers)
+}
+
+async fn undo(visit: Visit, body: String) -> Reply {
+    let One(undone) = visit.call(endpoints::UNDO.call()).await?;
+    let action = action_noun(&undone.action);
+    let mut outcome = if !undone.incidents.is_empty() {
+        Outcome::new(format!("Undid the {action} for {}.", counted(undone.incidents.len(), "incident")))
+    } else if undone.left.is_empty() {
+        Outcome::new(format!("Undid the {action}."))
+    } else {
+        Outcome::default()
+    };
+    if let Some(first) = undone.left.first() {
+        let count = counted(undone.left.len(), "incident");
+        outcome = outcome.warn(&format!("Not undone for {count}: {}.", first.reason));
+    }
+    Ok(visit.done(Query::parse(&body).get("back").unwrap_or_default(), outcome))
+}

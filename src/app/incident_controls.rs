@@ -1,0 +1,210 @@
+//! The actions on an incident's page: one primary action for this reader and state, a few beside it, and a menu.
+
+use askama::Template;
+use pd_api::view::View;
+use pd_base::triage::Phase;
+use pd_domain::access::Access;
+use pd_domain::answer::is_involved;
+use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::incident::Incident;
+use pd_domain::involvement::{Involvement, OwnIncidents};
+use pd_domain::responder::Reply;
+use pd_wire::rest::status_update::Recipients;
+
+use super::frame::Frame;
+use super::incident_actions::Act;
+use super::row::{Choices, by_name, choices, merged_into};
+use super::visit::Visit;
+
+const AUDIENCE_MAX: usize = 10;
+/// Incidents up to this priority are expected to have status updates.
+const MAJOR_PRIORITY: u8 = 2;
+
+/// In the order of the menu.
+const ALL: [Act; 23] = [
+    Act::Join,
+    Act::Decline,
+    Act::Acknowledge,
+    Act::Note,
+    Act::Update,
+    Act::Ask,
+    Act::Lead,
+    Act::Bridge,
+    Act::Priority,
+    Act::Rename,
+    Act::MergeHere,
+    Act::Link,
+    Act::Snooze,
+    Act::Escalate,
+    Act::Assign,
+    Act::TakeOver,
+    Act::Raise,
+    Act::Lower,
+    Act::Unacknowledge,
+    Act::Subscribe,
+    Act::Unsubscribe,
+    Act::Rate,
+    Act::Resolve,
+];
+/// These stay outside the menu.
+const FREQUENT: [Act; 3] = [Act::Decline, Act::Note, Act::Resolve];
+
+pub(crate) struct Controls<'a> {
+    pub(crate) primary: Option<Control<'a>>,
+    /// The primary action of a resolved incident: a label and a path.
+    pub(crate) primary_link: Option<(String, String)>,
+    pub(crate) frequent: Vec<Control<'a>>,
+    pub(crate) menu: Vec<Control<'a>>,
+}
+
+/// A button, or a disclosure with a form.
+#[derive(Template)]
+#[template(path = "incident_control.html")]
+pub(crate) struct Control<'a> {
+    act: Act,
+    is_primary: bool,
+    frame: &'a Frame,
+    fields: &'a Fields,
+}
+
+/// What the forms offer and are filled in with.
+pub(crate) struct Fields {
+    number: IncidentNumber,
+    title: String,
+    /// Changes with the incident, so that a note that is sent twice is written once.
+    form_id: u32,
+    reader_id: String,
+    has_bridge: bool,
+    next_level: u8,
+    /// People first, then escalation policies.
+    assignees: [Choices; 2],
+    priorities: Vec<(String, String)>,
+    /// Who would get a status update. Empty if nobody would.
+    audience: String,
+}
+
+impl Fields {
+    pub(crate) fn new(visit: &Visit, view: &View<'_>, incident: &Incident, audience: &Recipients) -> Self {
+        let reader = visit.user.id;
+        Self {
+            number: incident.number,
+            title: incident.title.to_string(),
+            form_id: incident.revision,
+            reader_id: reader.to_string(),
+            has_bridge: incident.conference_bridge.is_some(),
+            next_level: view.state.escalation_level(incident).saturating_add(1),
+            assignees: [
+                choices("People", &view.state.users, |user| {
+                    by_name(user).filter(|_| user.role.access() >= Access::Respond)
+                }),
+                choices("Escalation policies", &view.state.policies, by_name),
+            ],
+            priorities: view
+                .priorities()
+                .into_iter()
+                .map(|priority| (priority.head.id, priority.name))
+                .collect(),
+            audience: audience.describe(AUDIENCE_MAX),
+        }
+    }
+
+    fn people(&self) -> &[Choices] {
+        &self.assignees[..1]
+    }
+}
+
+impl<'a> Controls<'a> {
+    pub(crate) fn new(visit: &Visit, incident: &Incident, frame: &'a Frame, fields: &'a Fields) -> Self {
+        let available = Vec::from_iter(
+            ALL.into_iter()
+                .filter(|act| is_permitted(visit, incident, *act) && is_applicable(visit, incident, *act)),
+        );
+        let primary = preferences(visit, incident).iter().copied().find(|act| available.contains(act));
+        let control = |act| Control { act, is_primary: primary == Some(act), frame, fields };
+        let secondary = available.into_iter().filter(|act| primary != Some(*act)).map(control);
+        let (frequent, menu) = secondary.partition(|control| FREQUENT.contains(&control.act));
+        Self { primary: primary.map(control), primary_link: primary_link(incident), frequent, menu }
+    }
+}
+
+/// What this reader most likely wants to do. The first that is available becomes the primary action.
+fn preferences(visit: &Visit, incident: &Incident) -> &'static [Act] {
+    let state = &visit.cx.state;
+    let is_major = state.priority_level(incident.priority).is_some_and(|level| level <= MAJOR_PRIORITY);
+    let involvement = OwnIncidents::new(state, visit.user.id, visit.now).involvement(incident);
+    if !incident.is_open() {
+        return &[];
+    }
+    if is_requested(incident, visit.user.id) {
+        return &[Act::Join];
+    }
+    if incident.phase() == Phase::Triggered || incident.phase() == Phase::Held {
+        return &[Act::Acknowledge, Act::Subscribe];
+    }
+    match involvement {
+        Some(Involvement::Leading) => &[Act::Update, Act::Note],
+        Some(Involvement::Assigned) if incident.lead.is_some() => &[Act::Note],
+        Some(Involvement::Assigned) if is_major => &[Act::Update, Act::Note],
+        Some(Involvement::Assigned) => &[Act::Resolve],
+        Some(Involvement::Responding | Involvement::Requested) => &[Act::Note],
+        Some(Involvement::HandedOver) => &[Act::TakeOver, Act::Subscribe],
+        None => &[Act::Subscribe, Act::Note],
+    }
+}
+
+fn primary_link(incident: &Incident) -> Option<(String, String)> {
+    if let Some(target) = merged_into(incident) {
+        return Some((format!("Go to #{target}"), format!("/app/incidents/{target}")));
+    }
+    let path = format!("/app/incidents/{}/postmortem", incident.number);
+    (!incident.is_open()).then(|| ("Postmortem draft".to_owned(), path))
+}
+
+fn is_permitted(visit: &Visit, incident: &Incident, act: Act) -> bool {
+    visit.may_respond()
+        || matches!(act, Act::Subscribe | Act::Unsubscribe)
+        || (act.is_open_to_observers() && is_involved(visit.user.id, incident))
+}
+
+fn is_applicable(visit: &Visit, incident: &Incident, act: Act) -> bool {
+    let reader = visit.user.id;
+    let is_open = incident.is_open();
+    let is_acknowledged = matches!(incident.phase(), Phase::Acknowledged | Phase::Snoozed);
+    let is_urgent = incident.urgency == pd_domain::user::Urgency::High;
+    match act {
+        Act::Note | Act::Update | Act::Link => true,
+        Act::Subscribe => !incident.subscribers.contains(&reader),
+        Act::Unsubscribe => incident.subscribers.contains(&reader),
+        Act::Rate => incident.phase() != Phase::Triggered && !incident.ratings().contains_key(&reader),
+        Act::Join | Act::Decline => is_open && is_requested(incident, reader),
+        Act::Acknowledge => is_open && !is_acknowledged,
+        Act::Unacknowledge => is_acknowledged,
+        Act::TakeOver => {
+            is_acknowledged && incident.assignments.iter().all(|assignment| assignment.user != reader)
+        }
+        Act::Raise => is_open && !is_urgent,
+        Act::Lower => is_open && is_urgent,
+        Act::Escalate => {
+            let policy = visit.cx.state.policies.get(&incident.policy);
+            is_open
+                && policy.is_some_and(|policy| {
+                    usize::from(visit.cx.state.escalation_level(incident)) < policy.rules.len()
+                })
+        }
+        Act::Resolve
+        | Act::Snooze
+        | Act::Assign
+        | Act::Priority
+        | Act::Rename
+        | Act::Lead
+        | Act::Bridge
+        | Act::MergeHere
+        | Act::Ask => is_open,
+        Act::Merge => false,
+    }
+}
+
+/// Whether this user has yet to reply to a responder request.
+pub(crate) fn is_requested(incident: &Incident, user: UserId) -> bool {
+    incident.responders.iter().any(|responder| responder.user == user && responder.reply == Reply::Pending)
+}

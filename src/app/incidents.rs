@@ -1,0 +1,169 @@
+//! `/app/incidents`: the list, filtered and searched.
+
+use askama::Template;
+use axum::extract::Query;
+use pd_api::rest::error::{Error, Reply};
+use pd_api::routes::Routes;
+use pd_api::view::View;
+use pd_base::triage::Phase;
+use pd_domain::access::Access::Observe;
+use pd_domain::id::{IncidentNumber, ObjectId, TeamId};
+use pd_domain::incident::Incident;
+use pd_domain::incidents::state::OpenCount;
+use pd_domain::involvement::OwnIncidents;
+use pd_store::archive::{self, Sort};
+use serde::Deserialize;
+
+use super::frame::{self, Frame, INCIDENTS, Tab, query};
+use super::row::{Choices, Row, assignee_names, by_name, choices};
+use super::visit::Visit;
+
+const PAGE_ROWS: usize = 50;
+/// Resolved incidents that are searched, the latest first: each is read from the archive.
+const RESOLVED_MAX: usize = 1_000;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/app/incidents", Observe, list)
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    /// Words that all occur in the number, the priority, the title, the service or the assignees.
+    q: String,
+    /// Empty: all that are open and not held.
+    status: String,
+    /// `me`, or the id of a team or a service.
+    of: String,
+    /// `P1` to `P5`, or `none`.
+    priority: String,
+    /// `high` or `low`.
+    urgency: String,
+    from: usize,
+}
+
+impl Wanted {
+    fn is_filtered(&self) -> bool {
+        [&self.q, &self.of, &self.priority, &self.urgency].iter().any(|field| !field.is_empty())
+    }
+}
+
+#[derive(Template)]
+#[template(path = "incidents.html")]
+struct List {
+    frame: Frame,
+    wanted: Wanted,
+    tabs: Vec<Tab>,
+    owners: [Choices; 2],
+    rows: Vec<Row>,
+    /// The numbers of the rows, with commas. "Select all" sends them, so it needs no JavaScript.
+    all_numbers: String,
+    /// Of the next page.
+    more: Option<String>,
+    is_resolved: bool,
+}
+
+async fn list(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
+    let state = &visit.cx.state;
+    let status = Phase::ALL.into_iter().find(|phase| phase.as_str() == wanted.status);
+    let mut rows = match status {
+        Some(Phase::Resolved) => resolved(&visit, &wanted).await?,
+        _ => open(&visit, &wanted, status)?,
+    };
+    let link = |status: &str, from: usize| {
+        let from = if from > 0 { from.to_string() } else { String::new() };
+        query(&[
+            ("status", status),
+            ("q", &wanted.q),
+            ("of", &wanted.of),
+            ("priority", &wanted.priority),
+            ("urgency", &wanted.urgency),
+            ("from", &from),
+        ])
+    };
+    let count = |of: fn(&OpenCount) -> u64| state.open_counts.values().map(of).sum::<u64>();
+    let tabs = [
+        ("", format!("Open {}", count(|it| it.triggered + it.acknowledged))),
+        ("triggered", format!("Triggered {}", count(|it| it.triggered))),
+        ("held", format!("Held {}", count(|it| it.held))),
+        ("resolved", "Resolved".to_owned()),
+    ];
+    let tab = |(status, label): (&str, String)| Tab {
+        href: format!("/app/incidents{}", link(status, 0)),
+        label,
+        is_current: status == wanted.status,
+    };
+    let more = (rows.len() > PAGE_ROWS).then(|| link(&wanted.status, wanted.from + PAGE_ROWS));
+    rows.truncate(PAGE_ROWS);
+    frame::show(&List {
+        frame: visit.frame(INCIDENTS, &link(&wanted.status, wanted.from)),
+        tabs: tabs.map(tab).into(),
+        owners: [choices("Teams", &state.teams, by_name), choices("Services", &state.services, by_name)],
+        all_numbers: Vec::from_iter(rows.iter().map(|row| row.number.to_string())).join(","),
+        rows,
+        more,
+        is_resolved: status == Some(Phase::Resolved),
+        wanted,
+    })
+}
+
+/// Those of the page, and one more if there is one.
+fn open(visit: &Visit, wanted: &Wanted, status: Option<Phase>) -> Result<Vec<Row>, Error> {
+    let (view, matches) = (visit.cx.view()?, matcher(visit, wanted));
+    let has_status = |incident: &Incident| match status {
+        Some(status) => incident.phase() == status,
+        None => incident.phase() < Phase::Held,
+    };
+    let all = view.state.incidents.values().map(|incident| &**incident);
+    let found =
+        view.state.by_importance(all.filter(|incident| has_status(incident) && matches(&view, incident)));
+    let page = found.into_iter().skip(wanted.from).take(PAGE_ROWS + 1);
+    Ok(page.map(|incident| Row::new(&view, incident)).collect())
+}
+
+/// The same of those that are over, the latest first.
+async fn resolved(visit: &Visit, wanted: &Wanted) -> Result<Vec<Row>, Error> {
+    let (cx, matches) = (&visit.cx, matcher(visit, wanted));
+    let latest_first = Sort { descending: true, ..Sort::default() };
+    let archived = cx.deps().archive.rows(&archive::Filter::default(), latest_first, RESOLVED_MAX).await?;
+    let live = cx.state.to_archive.iter().map(|(_, number)| *number);
+    let numbers: std::collections::BTreeSet<IncidentNumber> =
+        archived.iter().map(|row| row.number).chain(live).collect();
+    let mut rows = Vec::new();
+    for number in numbers.into_iter().rev().take(RESOLVED_MAX) {
+        let Some(found) = cx.find_number(number).await? else { continue };
+        let (view, incident) = (cx.view_of(found.closed())?, found.incident());
+        rows.extend((!incident.is_open() && matches(&view, incident)).then(|| Row::new(&view, incident)));
+        if rows.len() > wanted.from.saturating_add(PAGE_ROWS) {
+            break;
+        }
+    }
+    Ok(rows.into_iter().skip(wanted.from).collect())
+}
+
+fn matcher<'a>(visit: &'a Visit, wanted: &'a Wanted) -> impl Fn(&View<'_>, &Incident) -> bool + 'a {
+    let (words, owner) = (wanted.q.to_lowercase(), wanted.of.parse::<ObjectId>().ok());
+    let team = owner.and_then(|id| visit.cx.state.teams.get(&TeamId::from(id)));
+    let own = (wanted.of == "me").then(|| OwnIncidents::new(&visit.cx.state, visit.user.id, visit.now));
+    let wanted_level = wanted.priority.trim_start_matches(['P', 'p']).parse::<u8>().ok();
+    move |view, incident| {
+        let is_theirs = match (team, owner) {
+            (Some(team), _) => team.policies.contains(&incident.policy),
+            (None, Some(service)) => incident.service.object_id() == service,
+            (None, None) => own.as_ref().is_none_or(|own| own.includes(incident)),
+        };
+        let level = || view.state.priority_level(incident.priority);
+        let has_words = || {
+            let priority = level().map(|level| format!("P{level}")).unwrap_or_default();
+            let service = view.name(incident.service);
+            let who = assignee_names(view, incident);
+            let text =
+                format!("#{} {priority} {} {service} {who}", incident.number, incident.title).to_lowercase();
+            words.split_whitespace().all(|word| text.contains(word))
+        };
+        is_theirs
+            && (wanted.priority.is_empty() || level() == wanted_level)
+            && (wanted.urgency.is_empty() || wanted.urgency == incident.urgency.as_str())
+            && (words.is_empty() || has_words())
+    }
+}

@@ -1,0 +1,95 @@
+//! `/app/invite`: creates a user and sends them an invitation.
+
+use askama::Template;
+use axum::Form;
+use pd_api::rest::error::Reply;
+use pd_api::routes::Routes;
+use pd_base::address;
+use pd_domain::access::Access::{Administer, Configure};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::team::Membership;
+use pd_wire::rest::user::{Role, UserUpdate};
+use serde::Deserialize;
+
+use super::frame::{self, Frame, ON_CALL};
+use super::on_call;
+use super::outcome::Outcome;
+use super::row::{Choices, by_name, choices};
+use super::visit::Visit;
+
+const PATH: &str = "/app/invite";
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get(PATH, Configure, show).post(PATH, Configure, invite)
+}
+
+#[derive(Deserialize)]
+struct Fields {
+    email: String,
+    #[serde(default)]
+    name: String,
+    role: Role,
+    zone: String,
+    #[serde(default)]
+    team: String,
+}
+
+#[derive(Template)]
+#[template(path = "invite.html")]
+struct InvitePage {
+    frame: Frame,
+    is_admin: bool,
+    teams: [Choices; 1],
+    /// A new user's name and sign-in link, on a server that cannot email it.
+    link: Option<(String, String)>,
+}
+
+fn page(visit: &Visit) -> InvitePage {
+    InvitePage {
+        frame: visit.frame(ON_CALL, ""),
+        is_admin: visit.cx.access() >= Administer,
+        teams: [choices("Teams", &visit.cx.state.teams, by_name)],
+        link: None,
+    }
+}
+
+async fn show(visit: Visit) -> Reply {
+    frame::show(&page(&visit))
+}
+
+async fn invite(visit: Visit, Form(form): Form<Fields>) -> Reply {
+    // The API rejects an invalid address, and explains why.
+    let email = address::email(&form.email).unwrap_or(form.email);
+    let name = match form.name.trim() {
+        "" => email.split('@').next().unwrap_or_default(),
+        name => name,
+    };
+    let team_role = if form.role == Role::Observer { "observer" } else { "responder" };
+    let new = UserUpdate {
+        name: Some(name.to_owned()),
+        email: Some(email.clone()),
+        role: Some(form.role),
+        time_zone: Some(form.zone),
+        ..UserUpdate::default()
+    };
+    let One(invitation) = visit.call(endpoints::INVITE_NEW_USER.send(One(new))).await?;
+    let name = invitation.user.name().to_owned();
+    let mut outcome = Outcome::new(format!("Created {name}."));
+    if !form.team.is_empty() {
+        let membership = Some(Membership { role: Some(team_role.to_owned()) });
+        let join = endpoints::ADD_TEAM_MEMBER.send_to((&form.team, &invitation.user.id), membership);
+        // The invitation stands even if this fails.
+        outcome = match visit.send(join).await {
+            Ok(()) => outcome.and("Added them to the team."),
+            Err(error) => outcome.warn(&format!("They were not added to the team: {}.", error.text())),
+        };
+    }
+    let Some(url) = invitation.url else {
+        return Ok(visit.done(on_call::PATH, outcome.and(&format!("Sending an invitation to {email}."))));
+    };
+    // The link is a credential, so it does not travel in the outcome's cookie.
+    let mut page = InvitePage { link: Some((name, url)), ..page(&visit) };
+    page.frame.outcome = Some(outcome);
+    frame::show(&page)
+}

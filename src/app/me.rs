@@ -1,0 +1,477 @@
+//! `/app/me`: how pages reach me, my feeds, tokens and sessions.
+
+use std::time::Duration;
+
+use askama::Template;
+use axum::Form;
+use axum::extract::Path;
+use pd_api::on_call::contact_methods;
+use pd_api::rest::auth::sha256_hex;
+use pd_api::rest::error::{Error, Reply};
+use pd_api::routes::Routes;
+use pd_api::sign_in::sessions;
+use pd_base::config::exact_duration;
+use pd_domain::access::Access::{ManageSelf, Observe};
+use pd_domain::command::Operation;
+use pd_domain::credential::destinations::needs_verification;
+use pd_domain::id::{ContactMethodId, ObjectId, TokenId};
+use pd_domain::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency};
+use pd_wire::endpoints;
+use pd_wire::rest::contact_method::{ContactMethodUpdate, Verification};
+use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::feed::FeedCreate;
+use pd_wire::rest::incident;
+use pd_wire::rest::notification_rule::NotificationRuleUpdate;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::sign_in::Revocation;
+use pd_wire::rest::token::TokenCreate;
+use pd_wire::rest::user::UserUpdate;
+use serde::Deserialize;
+
+use super::OWN_PAGE;
+use super::frame::{self, Frame, ME};
+use super::outcome::Outcome;
+use super::row::name_some;
+use super::visit::Visit;
+
+/// As for users whom `pd user create` makes: a call follows a text that nobody answers.
+const CALL_AFTER_MINUTES: u64 = 2;
+/// Contact methods that a message names.
+const NAMED_MAX: usize = 4;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get(OWN_PAGE, Observe, show)
+        .post(OWN_PAGE, ManageSelf, set_zone)
+        .post("/app/me/push", ManageSelf, add_device)
+        .post("/app/me/contact_methods", ManageSelf, add_method)
+        .post("/app/me/contact_methods/{id}", ManageSelf, edit_method)
+        .post("/app/me/notification_rules", ManageSelf, add_rule)
+        .post("/app/me/test", ManageSelf, test)
+        .post("/app/me/code", ManageSelf, confirm)
+        .post("/app/me/feeds", ManageSelf, create_feed)
+        .post("/app/me/tokens", ManageSelf, create_token)
+        .post("/app/me/revocations", ManageSelf, revoke_devices)
+        .post("/app/me/unlink", ManageSelf, unlink)
+        .post("/app/me/remove/{id}", ManageSelf, remove)
+}
+
+/// Something that can be removed: its id, a line, and one below it.
+type Item = (String, String, String);
+
+struct MethodItem {
+    id: String,
+    name: String,
+    status: String,
+    /// `None` if it is not something that a person types.
+    editable_address: Option<String>,
+    /// The notification rules that are removed with it.
+    rules: String,
+}
+
+#[derive(Template)]
+#[template(path = "me.html")]
+struct Me {
+    frame: Frame,
+    name: String,
+    /// What was just created, and its secret, which is shown once.
+    secret: Option<(&'static str, String)>,
+    /// The result of "I lost a device".
+    revocation: Option<Revocation>,
+    methods: Vec<MethodItem>,
+    rules: Vec<Item>,
+    feeds: Vec<Item>,
+    tokens: Vec<Item>,
+    /// The others.
+    sessions: Vec<Item>,
+    session: String,
+    is_tested: bool,
+    awaits_code: bool,
+    /// The value and the label of each way that can be added.
+    channels: Vec<(&'static str, &'static str)>,
+    push_key: String,
+    pushes: String,
+    /// The name of the identity provider.
+    provider: Option<String>,
+    has_sso_account: bool,
+    base: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Fields {
+    /// A channel's name, or `telephone` for texts and calls.
+    channel: String,
+    address: String,
+    method: String,
+    urgency: Option<incident::Urgency>,
+    minutes: u64,
+    code: String,
+    label: String,
+    zone: String,
+}
+
+async fn show(visit: Visit) -> Reply {
+    frame::show(&page(&visit))
+}
+
+fn page(visit: &Visit) -> Me {
+    let (cx, user) = (&visit.cx, &visit.user);
+    let (state, usable) = (&cx.state, &cx.deps().settings.channels);
+    let since = |at| format!("since {}", visit.time(at));
+    let others = sessions::valid(cx).filter(|it| it.user == Some(user.id) && it.id != cx.token.id);
+    let tokens = state.tokens.referrers(user.id).filter(|token| token.session.is_none());
+    let typed = Channel::of_users()
+        .filter(|it| !matches!(it, Channel::Sms | Channel::Phone | Channel::Console | Channel::WebPush));
+    let mut channels =
+        Vec::from_iter(typed.filter(|it| usable.contains(it)).map(|it| (it.name(), it.spec().label)));
+    if usable.contains(&Channel::Sms) || usable.contains(&Channel::Phone) {
+        channels.insert(0, ("telephone", "Phone"));
+    }
+    let mut rules = Vec::from_iter(user.notification_rules.iter().filter(|rule| rule.on == Occasion::Page));
+    rules.sort_by_key(|rule| (rule.urgency, rule.delay));
+    Me {
+        frame: visit.frame(ME, ""),
+        name: user.name.to_string(),
+        secret: None,
+        revocation: None,
+        methods: user.contact_methods.iter().map(|method| method_item(visit, method)).collect(),
+        rules: rules.into_iter().map(|it| rule(visit, it)).collect(),
+        feeds: state
+            .feeds
+            .referrers(user.id)
+            .map(|it| (it.id.to_string(), "Your shifts".to_owned(), since(it.created_at)))
+            .collect(),
+        tokens: tokens.map(|it| (it.id.to_string(), it.label.to_string(), since(it.created_at))).collect(),
+        sessions: others.map(|it| (it.id.to_string(), it.label.to_string(), since(it.created_at))).collect(),
+        session: cx.token.id.to_string(),
+        is_tested: user.contact_methods.iter().any(|it| it.health.test_answered_at.is_some()),
+        awaits_code: user.contact_methods.iter().any(|method| needs_verification(state, user, method)),
+        channels,
+        push_key: pd_channels::web_push::public_key(&cx.deps().keyring.push_key()).unwrap_or_default(),
+        pushes: pushes(visit),
+        provider: visit.browser.app.oidc.as_ref().map(|oidc| oidc.name().to_owned()),
+        has_sso_account: state.sign_ins.get(&user.id).is_some_and(|known| known.identity.is_some()),
+        base: visit.cx.links.called(""),
+    }
+}
+
+/// The hashes of the user's working subscriptions, by which a browser finds its own.
+pub(crate) fn pushes(visit: &Visit) -> String {
+    let devices = visit
+        .user
+        .contact_methods
+        .iter()
+        .filter(|it| it.channel == Channel::WebPush && !it.health.has_failed());
+    let hash = |it: &ContactMethod| {
+        sha256_hex(visit.cx.view_open(&visit.user, &it.address).split('#').next().unwrap_or_default())
+    };
+    Vec::from_iter(devices.map(hash)).join(" ")
+}
+
+fn method_item(visit: &Visit, method: &ContactMethod) -> MethodItem {
+    let is_typed = !matches!(method.channel, Channel::WebPush | Channel::Console | Channel::Push);
+    MethodItem {
+        id: method.id.to_string(),
+        name: method_name(visit, method),
+        status: standing(visit, method),
+        editable_address: is_typed.then(|| full_address(visit, method)),
+        rules: rules_using(visit, method),
+    }
+}
+
+fn method_name(visit: &Visit, method: &ContactMethod) -> String {
+    match method.channel {
+        Channel::WebPush => format!("Push to {}", method.label),
+        Channel::Console => "Server console".to_owned(),
+        channel => format!("{} {}", channel.spec().label, full_address(visit, method)),
+    }
+}
+
+fn full_address(visit: &Visit, method: &ContactMethod) -> String {
+    let address = visit.cx.view_open(&visit.user, &method.address);
+    match method.country_code {
+        Some(code) if !address.starts_with('+') => format!("+{code} {address}"),
+        _ => address,
+    }
+}
+
+/// The rules that notify by this contact method, or an empty string.
+fn rules_using(visit: &Visit, method: &ContactMethod) -> String {
+    let rules = visit.user.notification_rules.iter().filter(|rule| rule.contact_method == method.id);
+    let occasions = rules.map(|used| match used.on {
+        Occasion::Page => rule(visit, used).1,
+        on if on.is_about_shifts() => "Shift reminder".to_owned(),
+        _ => "Status change".to_owned(),
+    });
+    occasions.collect::<Vec<_>>().join("; ")
+}
+
+fn standing(visit: &Visit, method: &ContactMethod) -> String {
+    match (&method.health.failure, method.health.test_answered_at, method.health.sent_at) {
+        _ if !visit.cx.deps().settings.channels.contains(&method.channel) => {
+            "✕ This server has no provider for this contact method.".to_owned()
+        }
+        (Some(why), ..) => format!("✕ Last notification failed: {why}"),
+        _ if !method.health.unverified && needs_verification(&visit.cx.state, &visit.user, method) => {
+            "Receives pages but not sign-in codes. To enable codes, sign in again, send a test page and \
+             enter its code."
+                .to_owned()
+        }
+        (None, Some(at), _) => format!("✓ Test page acknowledged at {}.", visit.time(at)),
+        (None, None, Some(at)) => {
+            format!("Last notified at {}. No test page acknowledged yet.", visit.time(at))
+        }
+        (None, None, None) => "Not tested.".to_owned(),
+    }
+}
+
+fn rule(visit: &Visit, rule: &NotificationRule) -> Item {
+    let urgency = if rule.urgency == Urgency::High { "▲ High urgency" } else { "▽ Low urgency" };
+    let when = if rule.delay == Duration::ZERO {
+        "immediately".to_owned()
+    } else {
+        format!("after {}", exact_duration(rule.delay))
+    };
+    let method = visit.user.contact_method(rule.contact_method).map(|method| method_name(visit, method));
+    (rule.id.to_string(), format!("{urgency}, {when}"), method.unwrap_or_default())
+}
+
+impl Visit {
+    /// Leads to the page for signing in, unless that was done just now.
+    fn sign_in_again(&self) -> Option<Reply> {
+        (!self.browser.has_signed_in_recently(&self.cx.token))
+            .then(|| Ok(self.browser.ask_to_sign_in("again", OWN_PAGE)))
+    }
+
+    /// Returns the ID of the new rule.
+    async fn create_rule(
+        &self,
+        method: String,
+        urgency: Option<incident::Urgency>,
+        minutes: u64,
+    ) -> Result<String, Error> {
+        let contact_method = Some(ReferenceInput { id: method, kind: None });
+        let rule = NotificationRuleUpdate {
+            kind: None,
+            start_delay_in_minutes: Some(minutes),
+            urgency,
+            contact_method,
+        };
+        let One(created) =
+            self.call(endpoints::CREATE_NOTIFICATION_RULE.send_to(self.user.id.as_str(), One(rule))).await?;
+        Ok(created.head.id)
+    }
+
+    /// The reader's contact methods that have these IDs from the REST API.
+    fn methods_with_ids<'a>(&'a self, ids: &'a [String]) -> impl Iterator<Item = &'a ContactMethod> {
+        self.user.contact_methods.iter().filter(|method| ids.iter().any(|id| id == method.id.as_str()))
+    }
+
+    fn method_names<'a>(&self, methods: impl IntoIterator<Item = &'a ContactMethod>) -> String {
+        name_some(&Vec::from_iter(methods.into_iter().map(|method| method_name(self, method))), NAMED_MAX)
+    }
+}
+
+async fn set_zone(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
+    let update = UserUpdate { time_zone: Some(form.zone), ..UserUpdate::default() };
+    visit.send(endpoints::UPDATE_USER.send_to(visit.user.id.as_str(), One(update))).await?;
+    visit.reload();
+    Ok(visit.done(OWN_PAGE, Outcome::new(format!("Your time zone is now {}.", visit.user.time_zone))))
+}
+
+/// Only sessions have devices, so the REST API has no route for this.
+async fn add_device(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
+    // The service worker renews a subscription while nobody is there to sign in.
+    let sign_ins = visit.cx.state.sign_ins.get(&visit.user.id);
+    let is_renewal = sign_ins.is_some_and(|known| known.devices.contains_key(&visit.cx.token.id));
+    if let Some(again) = visit.sign_in_again().filter(|_| !is_renewal) {
+        return again;
+    }
+    let (kind, label) =
+        (Some(Channel::WebPush.spec().contact_type.to_owned()), Some(visit.cx.token.label.to_string()));
+    let new =
+        ContactMethodUpdate { kind, label, address: Some(form.address), ..ContactMethodUpdate::default() };
+    let method = contact_methods::new_method(&visit.cx, &visit.user, new)?;
+    visit.cx.submit(Operation::AddDevice { session: visit.cx.token.id, method }, None).await?;
+    Ok(visit.done(OWN_PAGE, method_added(&format!("Push to {}", visit.cx.token.label))))
+}
+
+fn method_added(name: &str) -> Outcome {
+    Outcome::new(format!("Contact method added for high-urgency pages: {name}. Send yourself a test page."))
+}
+
+/// With a rule for urgent pages.
+async fn add_method(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
+    if let Some(again) = visit.sign_in_again() {
+        return again;
+    }
+    let wanted = match form.channel.as_str() {
+        "telephone" => vec![(Channel::Sms, 0), (Channel::Phone, CALL_AFTER_MINUTES)],
+        name => vec![(Channel::named(name).map_err(Error::invalid)?, 0)],
+    };
+    let mut added = Vec::new();
+    for (channel, minutes) in
+        wanted.into_iter().filter(|(channel, _)| visit.cx.deps().settings.channels.contains(channel))
+    {
+        let kind = Some(channel.spec().contact_type.to_owned());
+        let new = ContactMethodUpdate { kind, address: Some(form.address.clone()), ..Default::default() };
+        let One(made) =
+            visit.call(endpoints::CREATE_CONTACT_METHOD.send_to(visit.user.id.as_str(), One(new))).await?;
+        visit.create_rule(made.head.id.clone(), Some(incident::Urgency::High), minutes).await?;
+        added.push(made.head.id);
+    }
+    if added.is_empty() {
+        return Err(Error::invalid("this server has no provider for that type of contact method"));
+    }
+    visit.reload();
+    Ok(visit.done(OWN_PAGE, method_added(&visit.method_names(visit.methods_with_ids(&added)))))
+}
+
+/// Changes the address and keeps the rules. The app adds a phone as two contact methods, so it changes both.
+async fn edit_method(mut visit: Visit, Path(id): Path<ContactMethodId>, Form(form): Form<Fields>) -> Reply {
+    if let Some(again) = visit.sign_in_again() {
+        return again;
+    }
+    let user = visit.user.clone();
+    let edited =
+        user.contact_method(id).ok_or_else(|| Error::conflict("the contact method has been removed"))?;
+    let is_phone = |method: &ContactMethod| matches!(method.channel, Channel::Sms | Channel::Phone);
+    let old_address = full_address(&visit, edited);
+    let same_phone = user.contact_methods.iter().filter(|other| {
+        other.id != id && is_phone(edited) && is_phone(other) && full_address(&visit, other) == old_address
+    });
+    let ids: Vec<String> =
+        [edited].into_iter().chain(same_phone).map(|method| method.id.to_string()).collect();
+    let update = ContactMethodUpdate::replacing_address(form.address);
+    for id in &ids {
+        let call =
+            endpoints::UPDATE_CONTACT_METHOD.send_to((user.id.as_str(), id.as_str()), One(update.clone()));
+        visit.send(call).await?;
+    }
+    visit.reload();
+    let changed =
+        || visit.methods_with_ids(&ids).filter(|method| full_address(&visit, method) != old_address);
+    if changed().next().is_none() {
+        return Ok(visit.done(OWN_PAGE, Outcome::new("The address is unchanged.")));
+    }
+    let names = visit.method_names(changed());
+    let mut outcome =
+        Outcome::new(format!("Contact method updated: {names}. Its notification rules were kept."));
+    if changed().any(|method| method.health.unverified) {
+        outcome = outcome.and("Verify the new address with the code that is sent to it.");
+    }
+    Ok(visit.done(OWN_PAGE, outcome))
+}
+
+async fn add_rule(mut visit: Visit, Form(form): Form<Fields>) -> Reply {
+    let id = visit.create_rule(form.method, form.urgency, form.minutes).await?;
+    visit.reload();
+    let created = visit.user.notification_rules.iter().find(|rule| rule.id.as_str() == id);
+    let (_, when, method) =
+        rule(&visit, created.ok_or_else(|| Error::conflict("the rule has since been removed"))?);
+    Ok(visit.done(OWN_PAGE, Outcome::new(format!("Notification rule added: {when}, by {method}."))))
+}
+
+async fn test(visit: Visit) -> Reply {
+    let Many(tested) = visit.call(endpoints::SEND_TEST_PAGE.call_at(visit.user.id.as_str())).await?;
+    let ids = Vec::from_iter(tested.into_iter().map(|method| method.head.id));
+    let channels = &visit.cx.deps().settings.channels;
+    let (usable, unusable): (Vec<_>, Vec<_>) =
+        visit.methods_with_ids(&ids).partition(|method| channels.contains(&method.channel));
+    let mut outcome = if usable.is_empty() {
+        Outcome::default().warn("No test page was sent. Add a contact method first.")
+    } else {
+        let names = visit.method_names(usable);
+        Outcome::new(format!("A test page is on its way: {names}. Acknowledge it as you would a real one."))
+    };
+    if !unusable.is_empty() {
+        outcome = outcome.warn(&format!("This server has no provider for {}.", visit.method_names(unusable)));
+    }
+    Ok(visit.done(OWN_PAGE, outcome))
+}
+
+async fn confirm(visit: Visit, Form(form): Form<Fields>) -> Reply {
+    let code = One(Verification { code: form.code });
+    let One(verified) =
+        visit.call(endpoints::VERIFY_CONTACT_METHOD.send_to(visit.user.id.as_str(), code)).await?;
+    let name = visit.method_names(visit.methods_with_ids(&[verified.head.id]));
+    Ok(visit.done(OWN_PAGE, Outcome::new(format!("Contact method verified: {name}."))))
+}
+
+async fn create_feed(visit: Visit) -> Reply {
+    let One(made) =
+        visit.call(endpoints::CREATE_FEED.send(One(FeedCreate { of: visit.user_reference() }))).await?;
+    with_secret(visit, "Subscribe to this URL in your calendar app", made.url)
+}
+
+async fn create_token(visit: Visit, Form(form): Form<Fields>) -> Reply {
+    if let Some(again) = visit.sign_in_again() {
+        return again;
+    }
+    let new =
+        TokenCreate { label: Some(form.label), user: Some(visit.user_reference()), ..Default::default() };
+    let One(made) = visit.call(endpoints::CREATE_TOKEN.send(One(new))).await?;
+    with_secret(visit, "Your new token", made.token)
+}
+
+fn with_secret(mut visit: Visit, what: &'static str, secret: Option<String>) -> Reply {
+    visit.reload();
+    frame::show(&Me { secret: secret.map(|secret| (what, secret)), ..page(&visit) })
+}
+
+async fn revoke_devices(mut visit: Visit) -> Reply {
+    let One(result) = visit.call(endpoints::REVOKE_DEVICES.call_at(visit.user.id.as_str())).await?;
+    visit.reload();
+    frame::show(&Me { revocation: Some(result), ..page(&visit) })
+}
+
+async fn unlink(visit: Visit) -> Reply {
+    visit.send(endpoints::UNLINK_SSO_ACCOUNT.call_at(visit.user.id.as_str())).await?;
+    Ok(visit.done(OWN_PAGE, Outcome::new("SSO account unlinked.")))
+}
+
+/// Removes whatever of the user has this id.
+async fn remove(mut visit: Visit, Path(id): Path<ObjectId>) -> Reply {
+    let (state, user) = (&visit.cx.state, &visit.user);
+    let token = state.tokens.get(&TokenId::from(id)).filter(|token| token.user == Some(user.id));
+    let (delete, text) = if let Some(session) = token.filter(|token| token.session.is_some()) {
+        (endpoints::DELETE_SESSION.call_at(id.as_str()), format!("Session revoked: {}.", session.label))
+    } else if let Some(token) = token {
+        (endpoints::DELETE_TOKEN.call_at(id.as_str()), format!("Token revoked: {}.", token.label))
+    } else if state.feeds.referrers(user.id).any(|feed| feed.id.object_id() == id) {
+        (endpoints::DELETE_FEED.call_at(id.as_str()), "Calendar feed revoked.".to_owned())
+    } else if let Some(method) = user.contact_method(ContactMethodId::from(id)) {
+        let mut text = format!("Contact method removed: {}.", method_name(&visit, method));
+        let rules = rules_using(&visit, method);
+        if !rules.is_empty() {
+            text = format!("{text} Its notification rules were also removed: {rules}.");
+        }
+        (endpoints::DELETE_CONTACT_METHOD.call_at((user.id.as_str(), id.as_str())), text)
+    } else {
+        let text = "Notification rule removed.".to_owned();
+        (endpoints::DELETE_NOTIFICATION_RULE.call_at((user.id.as_str(), id.as_str())), text)
+    };
+    visit.send(delete).await?;
+    if visit.cx.token.id.object_id() == id {
+        return Ok(visit.browser.forget_session(visit.browser.ask_to_sign_in("out", super::HOME)));
+    }
+    let destinations_before = urgent_destinations(&visit)?;
+    visit.reload();
+    let destinations = urgent_destinations(&visit)?;
+    let mut outcome = Outcome::new(text);
+    if destinations != destinations_before {
+        if destinations.is_empty() {
+            outcome = outcome.warn("Pages can no longer reach you.");
+        } else {
+            outcome = outcome.and(&format!("High-urgency pages now go to {}.", destinations.join(", ")));
+        }
+    }
+    Ok(visit.done(OWN_PAGE, outcome))
+}
+
+/// Where a high-urgency page to the reader would be sent.
+fn urgent_destinations(visit: &Visit) -> Result<Vec<String>, Error> {
+    let recipients = visit.cx.view()?.paged_recipients([visit.user.id], Urgency::High);
+    Ok(recipients.users.iter().flat_map(|user| &user.destinations).map(ToString::to_string).collect())
+}

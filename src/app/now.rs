@@ -1,0 +1,233 @@
+//! `/app/`: my incidents, most important first, and whether I am on call.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use askama::Template;
+use pd_api::incidents::briefing::Briefing;
+use pd_api::rest::error::Reply;
+use pd_api::routes::Routes;
+use pd_api::view::View;
+use pd_base::triage::{Phase, including_p1};
+use pd_domain::access::Access::Observe;
+use pd_domain::answer::is_involved;
+use pd_domain::id::{ServiceId, UserId};
+use pd_domain::incident::Incident;
+use pd_domain::involvement::{Involvement, OwnIncidents};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::overview::Overview;
+
+use super::frame::{self, Frame, NOW};
+use super::incident::pending_request;
+use super::incident_actions::CHOSEN_MAX;
+use super::incident_controls::is_requested;
+use super::on_call::{self, CoverRow, OwnShifts};
+use super::row::{Row, counted};
+use super::visit::Visit;
+
+/// The cards that fit on a phone's screen. With more incidents than this, most become compact rows.
+const SCREEN_CARDS: usize = 3;
+/// The incident list has the rest of each.
+const CARDS_MAX: usize = 8;
+const GROUPS_MAX: usize = 8;
+/// The groups share these rows, so that one noisy service does not push the others far down.
+const ROWS_MAX: usize = 10;
+const GROUP_ROWS_MIN: usize = 3;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/app", Observe, show)
+}
+
+#[derive(Template)]
+#[template(path = "now.html")]
+struct Now {
+    frame: Frame,
+    headline: String,
+    cards: Vec<Card>,
+    acknowledge_all: Option<AcknowledgeAll>,
+    /// The source and the text of each.
+    handoff_notes: Vec<(String, String)>,
+    groups: Vec<ServiceGroup>,
+    own_count: usize,
+    /// Triggered incidents that wait for others.
+    others: u64,
+    shifts: OwnShifts,
+    covers: Vec<CoverRow>,
+    contact_problems: String,
+    pushes: String,
+}
+
+struct Card {
+    row: Row,
+    /// Why the incident is the reader's, unless it is simply assigned to them.
+    role: Option<&'static str>,
+    /// The responder request, or else the latest status update.
+    remark: Option<String>,
+    is_request: bool,
+    can_acknowledge: bool,
+}
+
+struct AcknowledgeAll {
+    /// With commas.
+    numbers: String,
+    label: String,
+}
+
+struct ServiceGroup {
+    id: ServiceId,
+    name: String,
+    count: usize,
+    rows: Vec<Row>,
+}
+
+async fn show(visit: Visit) -> Reply {
+    let One(overview) = visit.call(endpoints::GET_OVERVIEW.call()).await?;
+    let view = visit.cx.view()?;
+    let reader = visit.user.id;
+    // The overview lists only the first 50, and "Acknowledge all" and the groups need all of them.
+    let own = OwnIncidents::new(view.state, reader, visit.now);
+    let all = view.state.incidents.values().map(Arc::as_ref);
+    let mine = view
+        .state
+        .by_importance(all.filter(|incident| incident.phase() < Phase::Held && own.includes(incident)));
+    let waiting = Vec::from_iter(mine.iter().copied().filter(|incident| is_waiting(incident, reader)));
+
+    let mut cards = Vec::new();
+    let mut remaining = Vec::new();
+    for (position, incident) in mine.iter().copied().enumerate() {
+        let is_prominent = position == 0
+            || mine.len() <= SCREEN_CARDS
+            || (position < SCREEN_CARDS && is_p1(&view, incident))
+            || (waiting.len() <= SCREEN_CARDS && is_waiting(incident, reader))
+            || is_requested(incident, reader);
+        if is_prominent && cards.len() < CARDS_MAX {
+            cards.push(card(&visit, &view, incident, own.involvement(incident)));
+        } else {
+            remaining.push(incident);
+        }
+    }
+    let triggered: u64 = view.state.open_counts.values().map(|count| count.triggered).sum();
+    frame::show(&Now {
+        frame: visit.frame(NOW, ""),
+        headline: headline(&mine, reader),
+        cards,
+        acknowledge_all: acknowledge_all(&view, &waiting),
+        handoff_notes: handoff_notes(&visit, &overview),
+        groups: group_by_service(&view, &remaining),
+        own_count: mine.len(),
+        others: triggered.saturating_sub(waiting.len() as u64),
+        shifts: on_call::own_shifts(&visit, &overview),
+        covers: on_call::covers(&visit, &overview),
+        contact_problems: overview.contact_problems.join("; "),
+        pushes: super::me::pushes(&visit),
+    })
+}
+
+impl Now {
+    fn has_anything_to_read(&self) -> bool {
+        !self.handoff_notes.is_empty() || self.covers.iter().any(|cover| !cover.is_own)
+    }
+}
+
+impl Card {
+    /// Changes with the card's buttons, so that a live update disables the old ones.
+    fn element_id(&self) -> String {
+        let kind = if self.is_request {
+            "request"
+        } else if self.can_acknowledge {
+            "triggered"
+        } else {
+            "open"
+        };
+        format!("{kind}-{}", self.row.number)
+    }
+}
+
+fn is_waiting(incident: &Incident, user: UserId) -> bool {
+    incident.phase() == Phase::Triggered
+        && incident.assignments.iter().any(|assignment| assignment.user == user)
+}
+
+fn is_p1(view: &View<'_>, incident: &Incident) -> bool {
+    view.state.priority_level(incident.priority) == Some(1)
+}
+
+fn headline(mine: &[&Incident], reader: UserId) -> String {
+    let needs_response =
+        |incident: &&&Incident| is_waiting(incident, reader) || is_requested(incident, reader);
+    match mine.iter().filter(needs_response).count() {
+        0 if mine.is_empty() => "Now".to_owned(),
+        0 => format!("You have {}", counted(mine.len(), "incident")),
+        1 => "1 incident needs you".to_owned(),
+        count => format!("{count} incidents need you"),
+    }
+}
+
+fn card(visit: &Visit, view: &View<'_>, incident: &Incident, involvement: Option<Involvement>) -> Card {
+    let request = pending_request(view, incident, visit.user.id);
+    let update = Briefing::new(view, incident, |at| visit.time(at)).update;
+    Card {
+        row: Row::new(view, incident),
+        role: involvement.and_then(|involvement| match involvement {
+            Involvement::Leading => Some("You are the lead"),
+            Involvement::Responding => Some("You are responding"),
+            Involvement::HandedOver => Some("Handed over to you"),
+            Involvement::Assigned | Involvement::Requested => None,
+        }),
+        is_request: request.is_some(),
+        remark: request
+            .or(update.map(|update| format!("{} {}: {}", update.time, update.sender, update.message))),
+        can_acknowledge: incident.phase() == Phase::Triggered
+            && (visit.may_respond() || is_involved(visit.user.id, incident)),
+    }
+}
+
+/// Covers only incidents that are assigned to the reader, so that it never stops an escalation to someone else.
+fn acknowledge_all(view: &View<'_>, waiting: &[&Incident]) -> Option<AcknowledgeAll> {
+    if waiting.len() < 2 {
+        return None;
+    }
+    let covered = &waiting[..waiting.len().min(CHOSEN_MAX)];
+    let p1_incidents = covered.iter().filter(|incident| is_p1(view, incident));
+    let p1_numbers = Vec::from_iter(p1_incidents.map(|incident| incident.number.get()));
+    let which = if covered.len() == waiting.len() { "all" } else { "the first" };
+    Some(AcknowledgeAll {
+        numbers: Vec::from_iter(covered.iter().map(|incident| incident.number.to_string())).join(","),
+        label: format!("Acknowledge {which} {}{}", covered.len(), including_p1(&p1_numbers)),
+    })
+}
+
+/// The groups are in the order of their most important incidents.
+fn group_by_service(view: &View<'_>, incidents: &[&Incident]) -> Vec<ServiceGroup> {
+    let mut groups: Vec<ServiceGroup> = Vec::new();
+    let mut positions = BTreeMap::new();
+    for incident in incidents {
+        let id = incident.service;
+        if groups.len() < GROUPS_MAX && !positions.contains_key(&id) {
+            positions.insert(id, groups.len());
+            groups.push(ServiceGroup { id, name: view.name(id).into_owned(), count: 0, rows: Vec::new() });
+        }
+        let Some(position) = positions.get(&id) else { continue };
+        let group = &mut groups[*position];
+        group.count += 1;
+        if group.rows.len() < ROWS_MAX {
+            group.rows.push(Row::new(view, incident));
+        }
+    }
+    let rows_each = GROUP_ROWS_MIN.max(ROWS_MAX / groups.len().max(1));
+    for group in &mut groups {
+        group.rows.truncate(rows_each);
+    }
+    groups
+}
+
+fn handoff_notes(visit: &Visit, overview: &Overview) -> Vec<(String, String)> {
+    let notes = overview.current_shifts.iter().filter_map(|shift| {
+        let note = shift.handoff_note.as_ref()?;
+        let source =
+            format!("{} · {} · {}", note.by.name(), shift.schedule.name(), visit.time_of(&note.written_at));
+        Some((source, note.text.clone()))
+    });
+    notes.collect()
+}

@@ -1,0 +1,252 @@
+//! `/app/reports`: the reports of the REST API, with bars.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::Query;
+use pd_api::rest::error::Reply;
+use pd_api::routes::Routes;
+use pd_domain::access::Access::Observe;
+use pd_wire::endpoints;
+use pd_wire::param::{SINCE, TIME_ZONE};
+use pd_wire::rest::report::{NoiseRow, PersonRow, Promise, Report, ServiceRow, WorkingTimes};
+use serde::Deserialize;
+use strum::{AsRefStr, VariantArray};
+
+use super::frame::{self, Frame, REPORTS, Tab};
+use super::visit::Visit;
+
+/// Of each chart, the largest; `pd report` has all.
+const ROWS_MAX: usize = 25;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/app/reports", Observe, show)
+}
+
+/// By the names of `pd report`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Deserialize, AsRefStr, VariantArray)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+enum Kind {
+    #[default]
+    People,
+    Services,
+    Noise,
+    Promise,
+}
+
+impl Kind {
+    fn label(self) -> &'static str {
+        match self {
+            Self::People => "People",
+            Self::Services => "Services",
+            Self::Noise => "Noise",
+            Self::Promise => "SLO",
+        }
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    of: Kind,
+    days: Option<u16>,
+}
+
+#[derive(Template)]
+#[template(path = "reports.html")]
+struct Reports {
+    frame: Frame,
+    kinds: Vec<Tab>,
+    times: Vec<Tab>,
+    figures: Figures,
+    command: String,
+}
+
+#[derive(Default)]
+struct Figures {
+    /// Each a figure, what it is, and what it is made of.
+    tiles: Vec<(String, &'static str, String)>,
+    charts: Vec<Chart>,
+    /// When, and what.
+    misses: Vec<(String, String)>,
+    notes: Vec<String>,
+}
+
+struct Chart {
+    title: &'static str,
+    /// What the rows are.
+    subject: &'static str,
+    /// What the parts of each bar are.
+    legend: &'static [&'static str],
+    rows: Vec<Bar>,
+}
+
+struct Bar {
+    label: String,
+    /// The same as the parts, in words.
+    figures: String,
+    /// The start and the width of each, in percent of the longest bar.
+    parts: Vec<(f64, f64)>,
+}
+
+impl Chart {
+    /// Each row has its label, its figures in words, and the sizes of its parts.
+    fn new(
+        (title, subject, legend): (&'static str, &'static str, &'static [&'static str]),
+        rows: impl Iterator<Item = (String, String, Vec<f64>)>,
+    ) -> Self {
+        let total = |sizes: &[f64]| sizes.iter().sum::<f64>();
+        let mut rows = Vec::from_iter(rows);
+        rows.sort_by(|one, other| total(&other.2).total_cmp(&total(&one.2)));
+        let longest = rows.first().map_or(0.0, |row| total(&row.2)).max(1.0);
+        let percent = |size: f64| (size / longest * 1_000.0).round() / 10.0;
+        let bar = |(label, figures, sizes): (String, String, Vec<f64>)| {
+            let parts =
+                (0..sizes.len()).map(|place| (percent(total(&sizes[..place])), percent(sizes[place])));
+            Bar { label, figures, parts: parts.collect() }
+        };
+        Self { title, subject, legend, rows: rows.into_iter().take(ROWS_MAX).map(bar).collect() }
+    }
+}
+
+async fn show(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
+    let (kind, days) = (wanted.of, wanted.days.unwrap_or(30).clamp(1, 365));
+    let since = visit.now.minus(Duration::from_hours(24 * u64::from(days))).to_iso();
+    let zone = visit.reader.zone.name();
+    let mut figures = match kind {
+        Kind::People => {
+            let report = endpoints::REPORT_PEOPLE.send(WorkingTimes::default());
+            people(&visit.call(report.with(SINCE, since).with(TIME_ZONE, zone)).await?.0)
+        }
+        Kind::Services => {
+            services(&visit.call(endpoints::REPORT_SERVICES.call().with(SINCE, since)).await?.0)
+        }
+        Kind::Noise => noise(&visit.call(endpoints::REPORT_NOISE.call().with(SINCE, since)).await?.0),
+        Kind::Promise => {
+            let report = endpoints::REPORT_SLO.call().with(SINCE, since).with(TIME_ZONE, zone);
+            promise(&visit, visit.call(report).await?.0)
+        }
+    };
+    figures.charts.retain(|chart| !chart.rows.is_empty());
+    let tab = |of: Kind, count: u16, label: String| Tab {
+        href: format!("/app/reports?of={}&days={count}", of.as_ref()),
+        label,
+        is_current: (of, count) == (kind, days),
+    };
+    frame::show(&Reports {
+        frame: visit.frame(REPORTS, ""),
+        kinds: Kind::VARIANTS.iter().map(|of| tab(*of, days, of.label().to_owned())).collect(),
+        times: [7, 30, 90].map(|count| tab(kind, count, format!("{count} days"))).into(),
+        figures,
+        command: format!("pd report {} --since {days}d", kind.as_ref()),
+    })
+}
+
+fn people(report: &Report<PersonRow>) -> Figures {
+    const TIMES: &[&str] = &["daytime", "nights", "weekends"];
+    // The report has a row for each month. Without a list of holidays, none is one.
+    let mut sums: BTreeMap<(&str, &str), [[f64; 3]; 2]> = BTreeMap::new();
+    for row in &report.rows {
+        let (night, weekend) = (row.night_interruptions as f64, row.weekend_interruptions as f64);
+        let figures = [
+            row.interruptions as f64 - night - weekend,
+            night,
+            weekend,
+            row.day_hours,
+            row.night_hours,
+            row.weekend_hours,
+        ];
+        let sums = sums.entry((&row.user, &row.id)).or_default().as_flattened_mut();
+        sums.iter_mut().zip(figures).for_each(|(sum, figure)| *sum += figure);
+    }
+    let chart = |title, which: usize, unit: &str| {
+        let rows = sums.iter().filter(|(_, sums)| sums[which] != [0.0; 3]).map(|((name, _), sums)| {
+            let [day, night, weekend] = sums[which];
+            let figures = format!(
+                "{:.0}{unit} in total ({night:.0} at night, {weekend:.0} on weekends)",
+                day + night + weekend
+            );
+            ((*name).to_owned(), figures, sums[which].to_vec())
+        });
+        Chart::new((title, "Person", TIMES), rows)
+    };
+    let charts = vec![chart("Interruptions", 0, ""), chart("Hours on call", 1, " h")];
+    Figures { charts, notes: report.notes.clone(), ..Figures::default() }
+}
+
+fn services(report: &Report<ServiceRow>) -> Figures {
+    /// Of how many incidents, and their median and p90 in seconds.
+    type Times = (usize, Option<u64>, Option<u64>);
+    let chart = |title, times: fn(&ServiceRow) -> Times| {
+        let rows = report.rows.iter().filter_map(|row| {
+            let (count, median, most) = times(row);
+            let (median, most) = median.zip(most)?;
+            let figures =
+                format!("median {}, p90 {} ({count} of {})", length(median), length(most), row.incidents);
+            Some((row.service.clone(), figures, vec![median as f64, most.saturating_sub(median) as f64]))
+        });
+        Chart::new((title, "Service", &["median", "p90"]), rows)
+    };
+    let charts = vec![
+        chart("Time to acknowledge", |it| {
+            (it.acknowledged, it.median_seconds_to_acknowledge, it.p90_seconds_to_acknowledge)
+        }),
+        chart("Time to resolve", |it| (it.resolved, it.median_seconds_to_resolve, it.p90_seconds_to_resolve)),
+    ];
+    Figures { charts, ..Figures::default() }
+}
+
+fn noise(report: &Report<NoiseRow>) -> Figures {
+    let rows = report.rows.iter().take(ROWS_MAX).map(|it| {
+        let figures = format!(
+            "{}; pages: {}, re-fired: {}, not worth it: {}",
+            pd_api::view::timeline_text::counted(u32::try_from(it.incidents).unwrap_or(u32::MAX), "incident"),
+            it.pages,
+            it.fired_again,
+            it.not_worth_it
+        );
+        let idle = it.without_step as f64;
+        (format!("{} · {}", it.alert, it.service), figures, vec![it.incidents as f64 - idle, idle])
+    });
+    let chart =
+        Chart::new(("Most frequent alerts", "Alert", &["incidents", "resolved with no action"]), rows);
+    Figures { charts: vec![chart], ..Figures::default() }
+}
+
+fn promise(visit: &Visit, report: Promise) -> Figures {
+    // Rounded down: a single miss must not read as 100 %.
+    let percent = |share: Option<f64>| {
+        share.map_or_else(|| "–".to_owned(), |share| format!("{}%", (share * 1e4).floor() / 100.0))
+    };
+    let misses = report.misses.iter().rev().take(ROWS_MAX);
+    Figures {
+        tiles: vec![
+            (
+                percent(report.accepted_share),
+                "events accepted",
+                format!("{} accepted, {} rejected", report.events_accepted, report.events_refused),
+            ),
+            (
+                percent(report.in_time_share),
+                "high-urgency first pages sent within 5 s",
+                format!("{} of {}", report.pages_in_time, report.urgent_first_pages),
+            ),
+            (length(report.away_seconds.ceil() as u64), "downtime", "time with no server running".to_owned()),
+        ],
+        misses: misses
+            .map(|miss| (visit.time_of(&miss.at), format!("{}: {}", miss.summary, miss.cause)))
+            .collect(),
+        notes: report.notes,
+        charts: Vec::new(),
+    }
+}
+
+fn length(seconds: u64) -> String {
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} min", seconds / 60),
+        _ => format!("{} h", seconds / 3_600),
+    }
+}

@@ -1,0 +1,109 @@
+//! An incident in one line, and lists to choose from.
+
+use std::time::Duration;
+
+use askama::Template;
+use pd_api::view::View;
+use pd_base::triage::Phase;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{Incident, ResolveReason, Status};
+use pd_domain::incidents::table::{Object, Table};
+use pd_domain::user::Urgency;
+
+/// Of each kind in a list to choose from; the commands take any.
+const CHOICES_MAX: usize = 500;
+
+#[derive(Template)]
+#[template(path = "row.html")]
+pub(crate) struct Row {
+    pub(crate) number: IncidentNumber,
+    pub(crate) title: String,
+    pub(crate) phase: Phase,
+    /// A symbol beside the status, so that nobody needs to tell colors apart.
+    pub(crate) mark: &'static str,
+    pub(crate) status: &'static str,
+    pub(crate) is_urgent: bool,
+    /// 1 for P1.
+    pub(crate) priority: Option<u8>,
+    pub(crate) service: String,
+    pub(crate) who: String,
+    pub(crate) age: String,
+    pub(crate) alerts: usize,
+}
+
+impl Row {
+    pub(crate) fn new(view: &View<'_>, incident: &Incident) -> Self {
+        let (mark, status) = match incident.phase() {
+            Phase::Triggered => ("●", "Triggered"),
+            Phase::Acknowledged => ("◐", "Acknowledged"),
+            Phase::Snoozed => ("◔", "Snoozed"),
+            Phase::Held => ("○", "Held"),
+            Phase::Resolved if merged_into(incident).is_some() => ("→", "Merged"),
+            Phase::Resolved => ("✓", "Resolved"),
+        };
+        Self {
+            number: incident.number,
+            title: incident.title.to_string(),
+            phase: incident.phase(),
+            mark,
+            status,
+            is_urgent: incident.urgency == Urgency::High,
+            priority: view.state.priority_level(incident.priority),
+            service: view.name(incident.service).into_owned(),
+            who: assignee_names(view, incident),
+            age: age(view.now.since(incident.created_at)),
+            alerts: incident.own_alerts().count(),
+        }
+    }
+}
+
+pub(crate) fn assignee_names(view: &View<'_>, incident: &Incident) -> String {
+    view.user_names(&Vec::from_iter(incident.assignments.iter().map(|assignment| assignment.user)))
+}
+
+pub(crate) fn merged_into(incident: &Incident) -> Option<IncidentNumber> {
+    match incident.status {
+        Status::Resolved { reason: ResolveReason::Merged { into }, .. } => Some(into),
+        _ => None,
+    }
+}
+
+/// `ann, bob and 3 more`, naming at most `max`.
+pub(crate) fn name_some(names: &[String], max: usize) -> String {
+    match names.split_at_checked(max) {
+        Some((named, rest)) if !rest.is_empty() => format!("{} and {} more", named.join(", "), rest.len()),
+        _ => names.join(", "),
+    }
+}
+
+/// `1 alert`, `3 alerts`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    pd_api::view::timeline_text::counted(u32::try_from(count).unwrap_or(u32::MAX), noun)
+}
+
+fn age(time: Duration) -> String {
+    match time.as_secs() / 60 {
+        0 => "now".to_owned(),
+        minutes @ ..120 => format!("{minutes}m"),
+        minutes @ ..2_880 => format!("{}h", minutes / 60),
+        minutes => format!("{}d", minutes / 1_440),
+    }
+}
+
+/// A heading in a list to choose from, with the id and the name of each choice.
+pub(crate) type Choices = (&'static str, Vec<(String, String)>);
+
+pub(crate) fn choices<T: Object>(
+    heading: &'static str,
+    table: &Table<T>,
+    label: impl Fn(&T) -> Option<String>,
+) -> Choices {
+    let all = table.by_name().filter_map(|id| table.get(&id));
+    let labelled =
+        all.filter_map(|it| Some((Into::<pd_domain::id::ObjectId>::into(it.id()).to_string(), label(it)?)));
+    (heading, labelled.take(CHOICES_MAX).collect())
+}
+
+pub(crate) fn by_name<T: Object>(object: &T) -> Option<String> {
+    Some(object.name().to_owned())
+}

@@ -1,0 +1,201 @@
+//! `/app/services`: services and escalation policies, to be read, with what `pd check` finds and the command that changes each.
+
+use askama::Template;
+use axum::extract::Query;
+use pd_api::rest::error::Reply;
+use pd_api::routes::Routes;
+use pd_api::view::View;
+use pd_base::config::exact_duration;
+use pd_base::encoding::shell_quote;
+use pd_domain::access::Access::Observe;
+use pd_domain::id::ObjectId;
+use pd_domain::incidents::table::{Object, Table};
+use pd_domain::policy::{EscalationPolicy, Strategy, Target};
+use pd_domain::service::{Grouping, Service, UrgencyRule};
+use pd_wire::endpoints;
+use pd_wire::rest::analysis::{Check, Finding};
+use pd_wire::rest::envelope::One;
+use serde::Deserialize;
+
+use super::frame::{self, Frame, SERVICES, Tab};
+use super::page_somebody::on_call_now;
+use super::visit::Visit;
+
+/// On one screen; a search finds the others.
+const CARDS_MAX: usize = 40;
+const FINDINGS_MAX: usize = 50;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/app/services", Observe, services).get("/app/policies", Observe, policies).get(
+        "/app/check",
+        Observe,
+        check,
+    )
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    q: String,
+}
+
+#[derive(Template)]
+#[template(path = "services.html")]
+struct Screen {
+    frame: Frame,
+    tabs: Vec<Tab>,
+    /// What the cards are; `None`: the screen has all findings instead.
+    kind: Option<&'static str>,
+    words: String,
+    cards: Vec<Card>,
+    check: Check,
+}
+
+struct Card {
+    href: String,
+    name: String,
+    /// The class, the words, and where they lead.
+    state: Option<(&'static str, String, String)>,
+    facts: Vec<(String, String)>,
+    findings: Vec<Finding>,
+    command: String,
+}
+
+async fn services(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
+    let (check, view) = (findings(&visit).await, visit.cx.view()?);
+    let cards = found(&view.state.services, &wanted)
+        .map(|it| Card { state: Some(state(&view, it)), ..card(it, &check, service(&view, it)) });
+    show(&visit, "services", cards.collect(), wanted, check)
+}
+
+async fn policies(visit: Visit, Query(wanted): Query<Wanted>) -> Reply {
+    let (check, view) = (findings(&visit).await, visit.cx.view()?);
+    let cards = found(&view.state.policies, &wanted).map(|it| card(it, &check, policy(&view, it)));
+    show(&visit, "policies", cards.collect(), wanted, check)
+}
+
+async fn check(visit: Visit) -> Reply {
+    show(&visit, "check", Vec::new(), Wanted::default(), findings(&visit).await)
+}
+
+/// A check that cannot be made is a finding, too.
+async fn findings(visit: &Visit) -> Check {
+    visit.call(endpoints::CHECK_COVERAGE.call()).await.map_or_else(
+        |error| {
+            let finding = Finding {
+                severity: "warning".to_owned(),
+                summary: format!("check failed: {}", error.text()),
+                ..Finding::default()
+            };
+            Check { warnings: 1, findings: vec![finding], ..Check::default() }
+        },
+        |One(check)| check,
+    )
+}
+
+fn show(visit: &Visit, page: &'static str, cards: Vec<Card>, wanted: Wanted, mut check: Check) -> Reply {
+    let count = check.problems + check.warnings;
+    let tabs = [
+        ("services", "Services".to_owned()),
+        ("policies", "Policies".to_owned()),
+        ("check", format!("Findings {count}")),
+    ];
+    let tabs = tabs
+        .map(|(path, label)| Tab { href: format!("/app/{path}"), label, is_current: path == page })
+        .into();
+    check.more += check.findings.len().saturating_sub(FINDINGS_MAX);
+    check.findings.truncate(FINDINGS_MAX);
+    let kind = Some(page).filter(|page| *page != "check");
+    frame::show(&Screen { frame: visit.frame(SERVICES, ""), tabs, kind, words: wanted.q, cards, check })
+}
+
+fn found<'a, T: Object>(table: &'a Table<T>, wanted: &Wanted) -> impl Iterator<Item = &'a T> + use<'a, T> {
+    let (words, all) = (wanted.q.trim().to_lowercase(), table.by_name().filter_map(|id| table.get(&id)));
+    all.map(|it| &**it).filter(move |it| it.name().to_lowercase().contains(&words)).take(CARDS_MAX)
+}
+
+fn card<T: Object>(object: &T, check: &Check, mut facts: Vec<(String, String)>) -> Card {
+    let id: ObjectId = object.id().into();
+    facts.retain(|(_, value)| !value.is_empty());
+    Card {
+        href: format!("/app/{}/{id}", T::KIND.names().plural),
+        name: object.name().to_owned(),
+        state: None,
+        facts,
+        findings: check
+            .findings
+            .iter()
+            .filter(|it| it.subject.as_ref().is_some_and(|it| it.id == id.as_str()))
+            .cloned()
+            .collect(),
+        command: edit_command(object),
+    }
+}
+
+pub(crate) fn edit_command<T: Object>(object: &T) -> String {
+    format!("pd {} edit {}", T::KIND.names().command.unwrap_or_default(), shell_quote(object.name()))
+}
+
+pub(crate) fn state(view: &View<'_>, service: &Service) -> (&'static str, String, String) {
+    let open = view.state.open_counts.get(&service.id).copied().unwrap_or_default();
+    let is_maintained =
+        view.state.windows.values().any(|window| window.is_running(view.now) && window.covers(service.id));
+    let (class, words) = match (open.triggered, open.acknowledged) {
+        (count @ 1.., _) => ("triggered", format!("● {count} triggered")),
+        (_, count @ 1..) => ("acknowledged", format!("◐ {count} acknowledged")),
+        _ if service.disabled => ("held", "○ Disabled".to_owned()),
+        _ if is_maintained => ("held", "○ In maintenance".to_owned()),
+        _ => ("resolved", "✓ No incidents".to_owned()),
+    };
+    (class, words, format!("/app/incidents?of={}", service.id))
+}
+
+pub(crate) fn service(view: &View<'_>, service: &Service) -> Vec<(String, String)> {
+    let urgency = match service.urgency_rule {
+        UrgencyRule::Constant(urgency) => urgency.as_str(),
+        UrgencyRule::SeverityBased => "based on severity",
+        UrgencyRule::SupportHours { .. } => "based on support hours",
+    };
+    let grouping = service.grouping.as_ref().map(|grouping| match grouping {
+        Grouping::Time(_) => "by time".to_owned(),
+        Grouping::Fields { fields, within, .. } => {
+            format!("by {}, within {}", fields.join(", "), exact_duration(*within))
+        }
+    });
+    let heartbeats = view.state.heartbeats.referrers(service.id).map(|it| it.name());
+    let facts = [
+        ("Description", service.description.as_deref().unwrap_or_default().to_owned()),
+        ("Policy", view.name(service.escalation_policy).into_owned()),
+        ("Urgency", urgency.to_owned()),
+        ("Grouping", grouping.unwrap_or_default()),
+        (
+            "Alert sources",
+            Vec::from_iter(service.integrations.iter().map(|it| &*it.name).chain(heartbeats)).join(", "),
+        ),
+    ];
+    facts.map(|(name, value)| (name.to_owned(), value)).into()
+}
+
+pub(crate) fn policy(view: &View<'_>, policy: &EscalationPolicy) -> Vec<(String, String)> {
+    let on_call = on_call_now(view, vec![policy.id]).remove(&policy.id).unwrap_or_default();
+    let levels = (1..).zip(&policy.rules).map(|(level, rule)| {
+        let targets = rule.targets.iter().map(|target| match *target {
+            Target::User(id) => view.name(id).into_owned(),
+            Target::Schedule(id) => format!("schedule {}", view.name(id)),
+            Target::Team(id) => format!("team {}", view.name(id)),
+        });
+        let how = if rule.strategy == Strategy::RoundRobin { " (round-robin)" } else { "" };
+        let now = on_call.get(&level).map_or_else(|| "nobody".to_owned(), |users| view.user_names(users));
+        let text = format!(
+            "{}{how}\ncurrently {now}; escalates after {}",
+            Vec::from_iter(targets).join(", "),
+            exact_duration(rule.delay)
+        );
+        (format!("Level {level}"), text)
+    });
+    let rounds = (policy.num_loops > 0).then(|| ("Rounds".to_owned(), (policy.num_loops + 1).to_string()));
+    let services =
+        Vec::from_iter(view.state.services.referrers(policy.id).take(CARDS_MAX).map(|it| &*it.name))
+            .join(", ");
+    levels.chain(rounds).chain([("Services".to_owned(), services)]).collect()
+}

@@ -1,0 +1,163 @@
+//! A schedule's next weeks as a picture: a bar for each shift, for each gap, and for each absence.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use askama::Template;
+use pd_api::view::View;
+use pd_base::time::Timestamp;
+use pd_domain::id::UserId;
+use pd_domain::schedule::{Schedule, Shift, Span, clip, gaps, join_by_user};
+
+use super::agenda::Agenda;
+use super::visit::Visit;
+
+const COLORS: [&str; 9] = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"];
+/// On a phone, a bar that is narrower than this has no room for a name. In percent.
+const LEGIBLE_WIDTH: f64 = 14.0;
+/// Days of the agenda that replace a chart with such bars.
+const AGENDA_DAYS: usize = 3;
+/// Further ones would be thinner than a line.
+const BARS_MAX: usize = 400;
+const ABSENT_USERS_MAX: usize = 8;
+/// In pixels, from the top.
+const SHIFTS_AT: usize = 22;
+const SHIFT_HEIGHT: usize = 34;
+const ABSENCE_HEIGHT: usize = 22;
+
+#[derive(Template)]
+#[template(path = "shift_chart.html")]
+pub(crate) struct ShiftChart {
+    /// Where each begins, in percent, with its weekday and its number.
+    days: Vec<(f64, String, i8)>,
+    bars: Vec<Bar>,
+    now: f64,
+    height: usize,
+    /// Whether most bars are too narrow for a phone.
+    is_dense: bool,
+    agenda: Agenda,
+    pub(crate) has_gaps: bool,
+}
+
+struct Bar {
+    /// In percent.
+    x: f64,
+    width: f64,
+    y: usize,
+    height: usize,
+    class: &'static str,
+    label: String,
+    when: String,
+    start: Timestamp,
+}
+
+impl ShiftChart {
+    pub(crate) fn new(
+        visit: &Visit,
+        view: &View<'_>,
+        schedule: &Schedule,
+        shifts: &[Shift],
+        range: Span,
+    ) -> Self {
+        let (zone, length) = (&visit.reader.zone, range.end.since(range.start).as_secs_f64());
+        let place = |at: Timestamp| (at.since(range.start).as_secs_f64() / length * 1e4).round() / 100.0;
+        let bar = |span: Span, (y, height), class, label: String| {
+            let (x, start) = (place(span.start), visit.time(span.start.max(visit.now)));
+            let when = if span.end < range.end {
+                format!("{start} to {}", visit.time(span.end))
+            } else {
+                format!("from {start}")
+            };
+            Bar {
+                x,
+                width: ((place(span.end) - x) * 100.0).round() / 100.0,
+                y,
+                height,
+                class,
+                label,
+                when,
+                start: span.start,
+            }
+        };
+        let users = Vec::from_iter(BTreeSet::from_iter(
+            schedule.layers.iter().flat_map(|layer| &layer.users).copied(),
+        ));
+        let others = shifts.iter().filter(|shift| shift.span.end > visit.now).map(|shift| shift.on_call.user);
+        let others = BTreeSet::from_iter(others.filter(|user| *user != visit.user.id));
+        let colors = assign_colors(view.state.users.by_age(), &others);
+        let color = |user: UserId| {
+            if user == visit.user.id { "own" } else { colors.get(&user).unwrap_or(&COLORS[0]) }
+        };
+        let (line, ahead) = ((SHIFTS_AT, SHIFT_HEIGHT), Span { start: visit.now, ..range });
+        let joined = join_by_user(shifts).into_iter().filter(|(span, _)| span.end > visit.now);
+        let mut bars: Vec<Bar> =
+            joined.map(|(span, user)| bar(span, line, color(user), view.name(user).into_owned())).collect();
+        let gaps = Vec::from_iter(gaps(shifts, range).into_iter().filter_map(|gap| clip(gap, ahead)));
+        bars.extend(gaps.iter().map(|gap| bar(*gap, line, "gap", "✕ nobody".to_owned())));
+        bars.sort_by_key(|bar| bar.start);
+        bars.truncate(BARS_MAX);
+        let is_dense = bars.iter().filter(|bar| bar.width < LEGIBLE_WIDTH).count() * 2 > bars.len();
+        let agenda = Agenda::of_schedule(visit, view, schedule, range);
+        let mut height = SHIFTS_AT + SHIFT_HEIGHT + 2;
+        let absences = |user: &UserId| {
+            Vec::from_iter(view.state.absences.of(*user).iter().filter_map(|it| clip(*it, ahead)))
+        };
+        for user in users.iter().filter(|user| !absences(user).is_empty()).take(ABSENT_USERS_MAX) {
+            let label = format!("{} (time off)", view.name(*user));
+            bars.extend(
+                absences(user)
+                    .into_iter()
+                    .take(BARS_MAX)
+                    .map(|it| bar(it, (height, ABSENCE_HEIGHT), "away", label.clone())),
+            );
+            height += ABSENCE_HEIGHT;
+        }
+        let days = zone.civil(range.start).date().series(jiff::Span::new().days(1));
+        let days =
+            days.map(|day| (zone.instant(day.into()), day)).take_while(|(start, _)| *start < range.end);
+        Self {
+            days: days
+                .map(|(start, day)| (place(start), day.strftime("%a").to_string(), day.day()))
+                .collect(),
+            is_dense,
+            agenda: agenda.folded_after(if is_dense { AGENDA_DAYS } else { 0 }),
+            bars,
+            now: place(visit.now),
+            height,
+            has_gaps: !gaps.is_empty(),
+        }
+    }
+}
+
+/// A user's color follows from their position among all users, so that it is the same in all charts, unless someone
+/// else in this chart has it.
+fn assign_colors<T: Copy + Ord>(
+    everyone: impl Iterator<Item = T>,
+    shown: &BTreeSet<T>,
+) -> BTreeMap<T, &'static str> {
+    let mut colors = BTreeMap::new();
+    let mut taken = BTreeSet::new();
+    for (position, user) in everyone.enumerate().filter(|(_, user)| shown.contains(user)) {
+        if taken.len() == COLORS.len() {
+            taken.clear();
+        }
+        let mut candidates = COLORS.into_iter().cycle().skip(position % COLORS.len());
+        colors.extend(candidates.find(|color| taken.insert(*color)).map(|color| (user, color)));
+    }
+    colors
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn users_share_a_color_only_if_there_are_too_few() {
+        let distinct = |shown: BTreeSet<usize>| {
+            let colors = assign_colors(0..1000, &shown);
+            assert_eq!(colors.len(), shown.len());
+            BTreeSet::from_iter(colors.into_values()).len()
+        };
+        assert_eq!(distinct((0..COLORS.len()).map(|index| index * COLORS.len()).collect()), COLORS.len());
+        assert_eq!(distinct((0..30).collect()), COLORS.len());
+    }
+}

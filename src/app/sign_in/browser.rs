@@ -1,0 +1,305 @@
+//! What the pages for signing in and of sessions share: headers, cookies, and the check where a form comes from.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, FromRequestParts, Request, State as Extract};
+use axum::middleware::Next;
+use axum::response::{Html, IntoResponse, Response};
+use http::header::{self, HeaderMap, HeaderValue};
+use http::{Method, StatusCode, request};
+use pd_api::answers::page::{HOST_PREFIX, SAME_NAME_MAX, SESSION_COOKIE, client_group};
+use pd_api::html;
+use pd_api::rest::auth::{check_access, find_by_secret, sha256_hex};
+use pd_api::rest::body_limit;
+use pd_api::rest::context::Api;
+use pd_api::rest::error::Error;
+use pd_api::rest::links::Links;
+use pd_base::error_text::excerpt;
+use pd_domain::credential::Origin;
+use pd_domain::sign_in::NewSession;
+use pd_domain::token::{SessionKind, Token};
+use pd_pipeline::keyring::hex;
+
+use super::cookies;
+use crate::delivery::error_page;
+use crate::{App, HOME};
+
+/// The most that browsers keep; the server ends sessions earlier.
+const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
+
+/// Why somebody is not signed in.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error("{0}")]
+    Denied(String),
+    #[error("too many attempts; try again in a minute")]
+    TooMany,
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl Refusal {
+    /// Also logs it, unless that would let a flood fill the log.
+    pub(crate) fn status(&self) -> StatusCode {
+        if *self != Self::TooMany {
+            tracing::warn!(reason = %self, "sign-in denied");
+        }
+        match self {
+            Self::Denied(_) => StatusCode::FORBIDDEN,
+            Self::TooMany => StatusCode::TOO_MANY_REQUESTS,
+            Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+}
+
+/// Who asks for a page.
+pub(crate) struct Browser {
+    pub(crate) api: Arc<Api>,
+    pub(crate) app: Arc<App>,
+    pub(crate) links: Links,
+    /// The group of its address.
+    pub(crate) client: u64,
+    /// Whether the browser uses HTTPS, as far as can be told behind a proxy.
+    pub(super) is_https: bool,
+    headers: HeaderMap,
+}
+
+impl FromRequestParts<Arc<Api>> for Browser {
+    type Rejection = Error;
+
+    async fn from_request_parts(
+        request: &mut request::Parts,
+        api: &Arc<Api>,
+    ) -> Result<Self, Self::Rejection> {
+        let app =
+            request.extensions.get().cloned().ok_or_else(|| Error::internal("the app is not attached"))?;
+        let peer = request.extensions.get::<ConnectInfo<SocketAddr>>().map(|ConnectInfo(peer)| peer.ip());
+        let links = Links::of(&api.deps.settings, &request.uri, &request.headers);
+        let headers = request.headers.clone();
+        let is_https = links.base().starts_with("https:")
+            || headers.get(header::ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https:"));
+        Ok(Self { api: Arc::clone(api), app, links, client: client_group(peer), is_https, headers })
+    }
+}
+
+impl Browser {
+    /// What the URLs of pages begin with for this browser.
+    fn base(&self) -> &str {
+        self.links.base()
+    }
+
+    pub(crate) fn root(&self) -> String {
+        self.links.root()
+    }
+
+    pub(crate) fn header(&self, name: http::HeaderName) -> Option<&HeaderValue> {
+        self.headers.get(name)
+    }
+
+    /// The location is relative, because a proxy may have changed the scheme and the host.
+    pub(crate) fn redirect(&self, path: &str) -> Response {
+        (StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}{path}", self.root()))]).into_response()
+    }
+
+    /// Leads to the page for signing in, and from there to `next`.
+    pub(crate) fn ask_to_sign_in(&self, why: &str, next: &str) -> Response {
+        let query = url::form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([("why", why), ("next", next)])
+            .finish();
+        self.redirect(&format!("/login?{query}"))
+    }
+
+    /// The server's own cookies by name without the prefix, those with the prefix first.
+    fn cookies(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = || cookies::parse(&self.headers);
+        let prefixed = all().filter_map(|(name, value)| Some((name.strip_prefix(HOST_PREFIX)?, value)));
+        // Any site on the domain can set a plain cookie, so it counts only where HTTP may be in use.
+        prefixed.chain(all().filter(|_| !self.base().starts_with("https:")))
+    }
+
+    pub(crate) fn cookie(&self, name: &str) -> Option<&str> {
+        self.cookies().find(|(found, _)| *found == name).map(|(_, value)| value)
+    }
+
+    pub(super) fn cookie_names(&self) -> impl Iterator<Item = &str> {
+        self.cookies().map(|(name, _)| name)
+    }
+
+    /// `Lax`, since links in mails and the identity provider's redirect bring no stricter ones.
+    pub(crate) fn set_cookie(
+        &self,
+        response: Response,
+        name: &str,
+        value: &str,
+        lifetime: Duration,
+    ) -> Response {
+        with_cookie(response, self.is_https, name, value, lifetime)
+    }
+
+    pub(crate) fn remove_cookie(&self, mut response: Response, name: &str) -> Response {
+        for is_secure in [true, false] {
+            let full_name = format!("{}{name}", if is_secure { HOST_PREFIX } else { "" });
+            if cookies::parse(&self.headers).any(|(found, _)| found == full_name) {
+                response = with_cookie(response, is_secure, name, "", Duration::ZERO);
+            }
+        }
+        response
+    }
+
+    pub(crate) fn session(&self) -> Option<Arc<Token>> {
+        self.known_session()
+            .filter(|it| it.is_valid(&self.api.deps.incidents.borrow(), self.api.deps.clock.now()))
+    }
+
+    /// Also one that has ended by its age.
+    fn known_session(&self) -> Option<Arc<Token>> {
+        let state = self.api.deps.incidents.borrow().clone();
+        let sessions = || state.tokens.values().filter(|token| token.session == Some(SessionKind::Browser));
+        // Another site on the domain may use the same name.
+        let mut candidates = self.cookies().filter(|(name, _)| *name == SESSION_COOKIE).take(SAME_NAME_MAX);
+        candidates.find_map(|(_, secret)| find_by_secret(sessions(), secret, |token| &token.sha256)).cloned()
+    }
+
+    pub(crate) fn has_signed_in_recently(&self, session: &Token) -> bool {
+        !Origin::of(session).is_stale(self.api.deps.clock.now())
+    }
+
+    pub(crate) fn random_secret(&self) -> String {
+        let mut bytes = [0; 32];
+        self.api.deps.ids.fill(&mut bytes);
+        hex(&bytes)
+    }
+
+    /// A session with this secret, named after the browser.
+    pub(crate) fn new_session(&self, secret: &str) -> NewSession {
+        let agent =
+            self.headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        // Each names those after it, too.
+        let browser = ["Edg", "Firefox", "Chrome", "Safari"].into_iter().find(|name| agent.contains(name));
+        let browser = browser.map_or("a browser", |name| if name == "Edg" { "Edge" } else { name });
+        let system = ["iPhone", "iPad", "Android", "Windows", "Macintosh", "Linux"]
+            .into_iter()
+            .find(|name| agent.contains(name));
+        let label = system.map_or_else(|| browser.to_owned(), |system| format!("{browser} on {system}"));
+        NewSession {
+            kind: SessionKind::Browser,
+            sha256: sha256_hex(secret).into(),
+            label: label.into(),
+            replaces: self.known_session().map(|it| it.id),
+        }
+    }
+
+    /// Gives the browser its session, and leads to `next` if that is a page of this server.
+    pub(crate) fn welcome(&self, secret: &str, next: &str) -> Response {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "/?=-_&%+".contains(c);
+        let is_own = next.starts_with('/') && !next.starts_with("//") && next.chars().all(is_plain);
+        self.set_cookie(
+            self.redirect(if is_own { next } else { HOME }),
+            SESSION_COOKIE,
+            secret,
+            COOKIE_LIFETIME,
+        )
+    }
+
+    pub(crate) fn forget_session(&self, response: Response) -> Response {
+        self.remove_cookie(response, SESSION_COOKIE)
+    }
+
+    /// Browsers send `Sec-Fetch-Site` only over HTTPS and to this machine.
+    fn is_own_form(&self) -> bool {
+        match self.headers.get("sec-fetch-site") {
+            Some(site) => site == "same-origin",
+            None => self.is_sent_from(self.base()) || self.is_sent_from(&self.links.called("")),
+        }
+    }
+
+    fn is_sent_from(&self, url: &str) -> bool {
+        let own = url::Url::parse(url).map(|url| url.origin().ascii_serialization());
+        self.headers.get(header::ORIGIN).is_some_and(|sent| own.is_ok_and(|own| *sent == *own))
+    }
+
+    /// Explains a form that was sent from another address than the one in the server's links.
+    pub(super) fn address_mismatch(&self) -> Option<String> {
+        let public = self.links.called("");
+        let sent_from = self.headers.get(header::ORIGIN)?.to_str().ok().filter(|origin| *origin != "null")?;
+        (!self.is_sent_from(&public)).then(|| {
+            format!(
+                "This form was sent from {}, but pd's address is {public}. If pd is behind a reverse proxy, set \
+                 `public_url` to the proxy's address.",
+                excerpt(sent_from)
+            )
+        })
+    }
+}
+
+fn with_cookie(
+    mut response: Response,
+    is_secure: bool,
+    name: &str,
+    value: &str,
+    lifetime: Duration,
+) -> Response {
+    let (prefix, secure) = if is_secure { (HOST_PREFIX, "; Secure") } else { ("", "") };
+    let seconds = lifetime.as_secs();
+    let cookie = format!("{prefix}{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
+    if let Ok(cookie) = HeaderValue::from_str(&cookie) {
+        response.headers_mut().append(header::SET_COOKIE, cookie);
+    }
+    response
+}
+
+pub(crate) fn render(status: StatusCode, page: &impl Template) -> Response {
+    match html::render(page) {
+        Ok(html) => (status, Html(html)).into_response(),
+        Err(error) => Error::internal(error).into_response(),
+    }
+}
+
+/// Middleware of all these pages.
+pub(crate) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
+    // Without a referrer, forms would not say where they come from.
+    let headers = crate::assets::page_headers("same-origin");
+    if matches!(*request.method(), Method::GET | Method::HEAD) || browser.is_own_form() {
+        return (headers, next.run(request).await).into_response();
+    }
+    let hint = browser.address_mismatch().unwrap_or_default();
+    let text = format!("Nothing was done: this form did not come from this server's address. {hint}");
+    (StatusCode::FORBIDDEN, headers, text).into_response()
+}
+
+/// Middleware that checks the session, and the access that the page declares.
+pub(crate) async fn require_session(
+    Extract(api): Extract<Arc<Api>>,
+    browser: Browser,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let Some(token) = browser.session() else {
+        let wanted = request
+            .uri()
+            .path_and_query()
+            .filter(|it| request.method() == Method::GET && it.path() != HOME.trim_end_matches('/'))
+            .map_or(HOME, |it| it.as_str());
+        return match browser.cookie(SESSION_COOKIE) {
+            None => browser.ask_to_sign_in("", wanted),
+            Some(_) if browser.app.attempt(browser.client).is_err() => {
+                super::codes::refuse(&browser, &Refusal::TooMany)
+            }
+            Some(_) => browser.forget_session(browser.ask_to_sign_in("ended", wanted)),
+        };
+    };
+    api.deps.token_uses.note(token.id, api.deps.clock.now());
+    let state = api.deps.incidents.borrow().clone();
+    let route = match check_access(&browser.app.pages, &state, &token, &request, api.deps.clock.now()) {
+        Ok(route) => route,
+        Err(error) => return error_page(&browser, &error),
+    };
+    let access = token.access(&state);
+    request.extensions_mut().insert(token);
+    request.extensions_mut().insert(route);
+    let response = body_limit::run(&api, route.body_limit, access, request, next).await;
+    response.unwrap_or_else(|error| error_page(&browser, &error))
+}

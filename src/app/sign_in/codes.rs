@@ -1,0 +1,247 @@
+//! `/login`: signing in by a code that is typed, or by its link.
+//!
+//! No answer tells whether a user exists, not even by its time: what a wrong attempt stores is stored afterwards.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::extract::{Form, Path, Query};
+use axum::response::Response;
+use http::StatusCode;
+use pd_api::rest::context::Api;
+use pd_base::address;
+use pd_base::error_text::excerpt;
+use pd_base::zone::Zone;
+use pd_domain::command::{Actor, Operation};
+use pd_domain::id::UserId;
+use pd_domain::sign_in::{CodeKind, CodeRefusal, NewSession, Proof, SignIns, Way};
+use pd_pipeline::keyring::personal::ShortCode;
+use serde::Deserialize;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::browser::{Browser, Refusal, render};
+use crate::OWN_PAGE;
+
+const EMAIL_BYTES_MAX: usize = 320;
+pub(super) const NEXT_BYTES_MAX: usize = 1_000;
+
+#[derive(Template)]
+#[template(path = "login.html")]
+struct LoginPage<'a> {
+    heading: &'static str,
+    root: String,
+    said: Option<String>,
+    address_mismatch: Option<String>,
+    /// The name of the identity provider.
+    provider: Option<&'a str>,
+    form: &'a Fields,
+    /// Whether this is the second step, which asks only for the code.
+    awaits_code: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Fields {
+    email: String,
+    code: String,
+    /// `mail` or `telephone`.
+    way: String,
+    /// The path of the page that was wanted.
+    next: String,
+    /// Why the browser was led here.
+    why: String,
+}
+
+fn page(browser: &Browser, status: StatusCode, said: Option<String>, form: &Fields) -> Response {
+    let provider = browser.app.oidc.as_ref().map(|oidc| oidc.name());
+    let awaits_code = !form.email.is_empty();
+    // The page repeats these fields several times.
+    let bounded =
+        |text: &String, bytes_max| if text.len() <= bytes_max { text.clone() } else { String::new() };
+    let form = &Fields {
+        email: bounded(&form.email, EMAIL_BYTES_MAX),
+        next: bounded(&form.next, NEXT_BYTES_MAX),
+        why: bounded(&form.why, NEXT_BYTES_MAX),
+        ..Fields::default()
+    };
+    let said = said.as_deref().map(excerpt);
+    let address_mismatch = browser.address_mismatch();
+    let root = browser.root();
+    render(
+        status,
+        &LoginPage { heading: "Sign in to pd", root, said, address_mismatch, provider, form, awaits_code },
+    )
+}
+
+pub(super) fn refuse(browser: &Browser, refusal: &Refusal) -> Response {
+    refuse_form(browser, refusal, &Fields::default())
+}
+
+fn refuse_form(browser: &Browser, refusal: &Refusal, form: &Fields) -> Response {
+    page(browser, refusal.status(), Some(format!("Sign-in failed: {refusal}.")), form)
+}
+
+pub(super) async fn show(browser: Browser, Query(mut form): Query<Fields>) -> Response {
+    // The page displays the address, and a link must not be able to put other text there.
+    form.email = address::email(&form.email).unwrap_or_default();
+    let said = match form.why.as_str() {
+        "ended" => Some("Your session has expired or was revoked."),
+        "out" => Some("You have been signed out."),
+        "again" => Some("Sign in again to continue. This action grants long-term access to your account."),
+        _ => None,
+    };
+    page(&browser, StatusCode::OK, said.map(str::to_owned), &form)
+}
+
+pub(super) async fn send(browser: Browser, Form(form): Form<Fields>) -> Response {
+    let (api, way) = (&browser.api, if form.way == "telephone" { Way::Telephone } else { Way::Mail });
+    let permit = match browser.app.attempt(browser.client).and_then(|()| browser.app.command_permit()) {
+        Ok(permit) => permit,
+        Err(refusal) => return refuse_form(&browser, &refusal, &form),
+    };
+    if let Some((user, _)) =
+        find(api, &form.email).filter(|(_, known)| known.may_send(way, api.deps.clock.now()))
+    {
+        submit_later(
+            api,
+            permit,
+            Operation::IssueCode { user, nonce: api.deps.ids.random(), kind: CodeKind::Sent(way) },
+        );
+    }
+    let said = "If that address has an account, we sent it a code. If you already have two unused codes, \
+     use one of those.";
+    page(&browser, StatusCode::OK, Some(said.to_owned()), &form)
+}
+
+pub(super) async fn enter(browser: Browser, Form(form): Form<Fields>) -> Response {
+    let secret = browser.random_secret();
+    let redeemed = redeem_typed(&browser, &form, browser.new_session(&secret));
+    match browser.app.counting_failure(browser.client, redeemed).await {
+        Ok(_) => browser.welcome(&secret, &form.next),
+        Err(refusal) => refuse_form(&browser, &refusal, &form),
+    }
+}
+
+async fn redeem_typed(browser: &Browser, form: &Fields, session: NewSession) -> Result<UserId, Refusal> {
+    let (api, now) = (&browser.api, browser.api.deps.clock.now());
+    // Before the code is looked at: each wrong one must be counted.
+    let permit = browser.app.command_permit()?;
+    let typed = ShortCode::parse(&form.code)
+        .ok_or_else(|| Refusal::Denied("the code must be eight letters and digits".to_owned()))?;
+    let wrong = || {
+        Refusal::Denied(
+            "the code is incorrect, expired, or already used, or there were too many attempts; open the \
+             sign-in link for details"
+                .to_owned(),
+        )
+    };
+    let (user, known) = find(api, &form.email).ok_or_else(wrong)?;
+    if let Some(code) =
+        known.typeable(now).find(|code| api.deps.keyring.short_code(user, code.nonce) == typed)
+    {
+        let operation = Operation::SignInByCode { user, nonce: code.nonce, proof: Proof::Typed, session };
+        // A refusal must not say that a guess was right.
+        return browser
+            .app
+            .start_session(Some(user), operation)
+            .await
+            .map_err(|it| if matches!(it, Refusal::Denied(_)) { wrong() } else { it });
+    }
+    if known.typeable(now).next().is_some() {
+        submit_later(api, permit, Operation::CountWrongCode { user });
+    }
+    Err(wrong())
+}
+
+fn find(api: &Api, email: &str) -> Option<(UserId, Arc<SignIns>)> {
+    let fingerprint =
+        api.deps.keyring.fingerprint(&address::email(email).unwrap_or_else(|_| email.to_owned()));
+    let state = api.deps.incidents.borrow();
+    let user = state.users.with_unique_key(&fingerprint)?.id;
+    Some((user, state.sign_ins.get(&user).cloned().unwrap_or_default()))
+}
+
+fn submit_later(api: &Api, permit: OwnedSemaphorePermit, operation: Operation) {
+    let commands = Arc::clone(&api.deps.commands);
+    tokio::spawn(async move {
+        if let Err(error) = commands.submit(Actor::SERVER, None, operation).await {
+            tracing::warn!(%error, "failed to store sign-in attempt");
+        }
+        drop(permit);
+    });
+}
+
+#[derive(Template)]
+#[template(path = "login_link.html")]
+struct LinkPage {
+    root: String,
+    name: String,
+    /// Whether the link may be used without a tap. It must not turn somebody who is signed in into another user unasked.
+    is_expected: bool,
+}
+
+/// Changes nothing, since scanners open links.
+pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Response {
+    let user = match check_link(&browser, &token) {
+        Ok((user, _)) => user,
+        Err(refusal) => return refuse(&browser, &refusal),
+    };
+    let name = browser.api.deps.incidents.borrow().users.get(&user).map(|user| user.name.to_string());
+    let is_expected = browser.session().is_none_or(|session| session.user == Some(user));
+    render(StatusCode::OK, &LinkPage { root: browser.root(), name: name.unwrap_or_default(), is_expected })
+}
+
+/// Unless the link names another page, it leads to where a telephone is set up.
+pub(super) async fn use_link(
+    browser: Browser,
+    Path(token): Path<String>,
+    Query(form): Query<Fields>,
+) -> Response {
+    let secret = browser.random_secret();
+    match redeem_link(&browser, &token, browser.new_session(&secret)).await {
+        Ok(_) => browser.welcome(&secret, if form.next.is_empty() { OWN_PAGE } else { &form.next }),
+        Err(refusal) => refuse(&browser, &refusal),
+    }
+}
+
+pub(super) async fn redeem_link(
+    browser: &Browser,
+    token: &str,
+    session: NewSession,
+) -> Result<UserId, Refusal> {
+    let (user, nonce) = check_link(browser, token)?;
+    browser
+        .app
+        .start_session(Some(user), Operation::SignInByCode { user, nonce, proof: Proof::Link, session })
+        .await
+}
+
+/// Shows the time of an earlier use in the user's time zone, so that they can tell whether it was theirs.
+fn refusal_text(browser: &Browser, user: UserId, refusal: CodeRefusal) -> String {
+    let text = refusal.to_string();
+    let CodeRefusal::Used(at) = refusal else { return text };
+    let state = browser.api.deps.incidents.borrow();
+    let zone = state.users.get(&user).map_or_else(Zone::utc, |user| Zone::named_or_utc(&user.time_zone));
+    text.replace(&format!("at {}", at.to_iso()), &format!("on {}", zone.format_with_zone(at)))
+}
+
+/// Only links that do not work count as attempts, so that no attack keeps a right one out.
+fn check_link(browser: &Browser, token: &str) -> Result<(UserId, u64), Refusal> {
+    let deps = &browser.api.deps;
+    let checked =
+        deps.keyring.read_sign_in(token).ok_or_else(|| "the token is malformed".to_owned()).and_then(
+            |(user, nonce)| {
+                let known = deps.incidents.borrow().sign_ins.get(&user).cloned().unwrap_or_default();
+                known
+                    .check(nonce, Proof::Link, deps.clock.now())
+                    .map(|_| (user, nonce))
+                    .map_err(|refusal| refusal_text(browser, user, refusal))
+            },
+        );
+    checked.or_else(|why| {
+        browser
+            .app
+            .attempt(browser.client)
+            .and(Err(Refusal::Denied(format!("this link is not valid: {why}"))))
+    })
+}

@@ -1,0 +1,29 @@
+//! Parses `Cookie` headers, which also carry the cookies of other sites on the same domain.
+
+use http::{HeaderMap, header};
+
+/// Names and values, in order. Another site's cookie may be any bytes, and must not hide those after it.
+pub(super) fn parse(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
+    let lines = headers.get_all(header::COOKIE).iter();
+    let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+    pairs.filter_map(|pair| str::from_utf8(pair.trim_ascii()).ok()?.split_once('='))
+}
+
+#[cfg(test)]
+mod tests {
+    use http::HeaderValue;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn no_foreign_cookie_hides_ours(before: Vec<u8>, after: Vec<u8>) {
+            let is_allowed = |byte: &u8| *byte == b'\t' || (*byte >= b' ' && *byte != 0x7f);
+            let line: Vec<u8> = [&before[..], b"; pd=secret;", &after].concat().into_iter().filter(is_allowed).collect();
+            let mut headers = HeaderMap::new();
+            headers.insert(header::COOKIE, HeaderValue::from_bytes(&line)?);
+            prop_assert!(parse(&headers).any(|cookie| cookie == ("pd", "secret")));
+        }
+    }
+}

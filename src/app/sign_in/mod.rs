@@ -1,0 +1,108 @@
+//! Signing in.
+//!
+//! `browser` has what all pages share; `codes`, `terminal` and `oidc` are the ways in, which need no token.
+
+pub(crate) mod browser;
+mod codes;
+mod cookies;
+pub mod oidc;
+pub(crate) mod terminal;
+
+use std::sync::Arc;
+
+use pd_api::rest::auth::RateLimit;
+use pd_api::routes::Routes;
+use pd_domain::access::Access::Observe;
+use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation};
+use pd_domain::id::{TokenId, UserId};
+use pd_wire::endpoint::{BodyLimit, undocumented};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use self::browser::Refusal;
+use crate::App;
+
+/// The token is the permission.
+const LINK: &str = "/login/link/{token}";
+/// Codes that a group of clients may request in a minute, together with its failed sign-ins.
+const ATTEMPTS_PER_MINUTE: u32 = 20;
+/// The same for the requests of terminals that wait.
+const POLLS_PER_MINUTE: u32 = 200;
+/// Commands of clients who have not signed in that may be under way, so that they never stand before an acknowledgement.
+const COMMANDS_MAX: usize = 8;
+
+#[derive(Debug)]
+pub(crate) struct Limits {
+    attempts: RateLimit<u64>,
+    polls: RateLimit<u64>,
+    commands: Arc<Semaphore>,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            attempts: RateLimit::new(Some(ATTEMPTS_PER_MINUTE)),
+            polls: RateLimit::new(Some(POLLS_PER_MINUTE)),
+            commands: Arc::new(Semaphore::new(COMMANDS_MAX)),
+        }
+    }
+}
+
+/// The pages that need no session.
+pub(crate) fn routes() -> Routes {
+    let form = |path| undocumented("POST", path, Observe).limit(BodyLimit::SignIn);
+    Routes::default()
+        .get("/login", Observe, codes::show)
+        .add_raw(form("/login"), codes::send)
+        .add_raw(form("/login/code"), codes::enter)
+        .get(LINK, Observe, codes::show_link)
+        .add_raw(form(LINK), codes::use_link)
+        .get("/login/oidc", Observe, oidc::start)
+        .get("/login/oidc/callback", Observe, oidc::finish)
+}
+
+impl App {
+    /// Counts an attempt to sign in.
+    fn attempt(&self, client: u64) -> Result<(), Refusal> {
+        match self.sign_in_limits.attempts.take(client, self.api.deps.clock.monotonic()) {
+            Some(usage) if usage.exceeded => Err(Refusal::TooMany),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Runs a step of signing in that counts only if it fails: a whole office may share one address.
+    async fn counting_failure<T>(
+        &self,
+        client: u64,
+        step: impl Future<Output = Result<T, Refusal>>,
+    ) -> Result<T, Refusal> {
+        // Counted in advance, so that parallel guesses cannot exceed the limit.
+        self.attempt(client)?;
+        step.await.inspect(|_| self.sign_in_limits.attempts.refund(&client))
+    }
+
+    fn command_permit(&self) -> Result<OwnedSemaphorePermit, Refusal> {
+        Arc::clone(&self.sign_in_limits.commands).try_acquire_owned().map_err(|_| Refusal::TooMany)
+    }
+
+    /// Submits a command that starts a session, and returns its user.
+    async fn start_session(&self, user: Option<UserId>, operation: Operation) -> Result<UserId, Refusal> {
+        match self.api.deps.commands.submit(Actor { user, token: None }, None, operation).await {
+            Ok(CommandResult::Done(CommandOutput::Object(id))) => {
+                let user = self
+                    .api
+                    .deps
+                    .incidents
+                    .borrow()
+                    .tokens
+                    .get(&TokenId::from(id))
+                    .and_then(|token| token.user);
+                user.ok_or_else(|| Refusal::Denied("the session is no longer valid".to_owned()))
+            }
+            Ok(CommandResult::Done(_)) => {
+                Err(Refusal::Unavailable("sign-in returned an unexpected result".to_owned()))
+            }
+            Ok(CommandResult::Rejected(rejection)) => Err(Refusal::Denied(rejection.to_string())),
+            Err(error) => Err(Refusal::Unavailable(error.to_string())),
+        }
+    }
+}

@@ -1,0 +1,304 @@
+//! Checks an ID token, and reads what it says about a person. Providers differ in nearly every claim.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jsonwebtoken::jwk::Jwk;
+use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
+use pd_api::rest::auth::sha256_hex;
+use pd_base::time::Timestamp;
+use pd_domain::credential::RECENT_SIGN_IN;
+use pd_domain::sign_in::Identity;
+use pd_domain::user::Role;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::settings::{GOOGLE, Settings};
+
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2 * 60);
+
+/// Those of an ID token, or of the answer about its user.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct Claims {
+    sub: String,
+    iss: Option<String>,
+    aud: Option<Texts>,
+    azp: Option<String>,
+    exp: Option<f64>,
+    iat: Option<f64>,
+    nbf: Option<f64>,
+    auth_time: Option<f64>,
+    nonce: Option<String>,
+    /// Entra's id of an account, which unlike `sub` is the same for all applications.
+    oid: Option<String>,
+    hd: Option<String>,
+    email: Option<String>,
+    /// A boolean, or the same as text.
+    email_verified: Option<Value>,
+    preferred_username: Option<String>,
+    pub(super) name: Option<String>,
+    pub(super) zoneinfo: Option<String>,
+    /// Claims that did not fit into the token.
+    #[serde(rename = "_claim_names", default)]
+    elsewhere: BTreeMap<String, Value>,
+    /// Among them the one with the groups, whose name is configured.
+    #[serde(flatten)]
+    others: BTreeMap<String, Value>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged)]
+enum Texts {
+    One(String),
+    Many(Vec<String>),
+}
+
+impl Texts {
+    fn all(&self) -> &[String] {
+        match self {
+            Self::One(text) => std::slice::from_ref(text),
+            Self::Many(texts) => texts,
+        }
+    }
+}
+
+/// Clamped, so that arithmetic and formatting work on any claim.
+fn time(seconds: f64) -> Timestamp {
+    const YEAR_9999: f64 = 253_370_764_800.0;
+    Timestamp::from_millis((seconds.clamp(0.0, YEAR_9999) * 1000.0) as i64)
+}
+
+/// The header of a token that is signed with one of the provider's keys.
+pub(super) fn header(token: &str) -> Result<Header, String> {
+    if token.split('.').count() == 5 {
+        return Err(
+            "the ID token is encrypted; remove the application's encryption key in your identity provider"
+                .to_owned(),
+        );
+    }
+    let header =
+        jsonwebtoken::decode_header(token).map_err(|_| "the ID token is malformed or unsigned".to_owned())?;
+    if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
+        return Err("the ID token is signed with the client secret; select a signing key for the \
+         application in your identity provider"
+            .to_owned());
+    }
+    Ok(header)
+}
+
+impl Claims {
+    /// The claims of a token that one of these keys has signed.
+    pub(super) fn verified(token: &str, header: &Header, keys: &[Jwk]) -> Result<Self, String> {
+        // The library would ask the system's clock, and name no values in its errors: `check` does the rest.
+        let mut validation = Validation::new(header.alg);
+        validation.required_spec_claims.clear();
+        (validation.validate_exp, validation.validate_nbf, validation.validate_aud) = (false, false, false);
+        let mut candidates =
+            keys.iter().filter(|key| header.kid.is_none() || key.common.key_id == header.kid);
+        let decode = |key: &Jwk| {
+            jsonwebtoken::decode::<Value>(token, &DecodingKey::from_jwk(key).ok()?, &validation).ok()
+        };
+        let signed = candidates
+            .find_map(decode)
+            .ok_or("the ID token is not signed by any of the identity provider's keys")?;
+        serde_json::from_value(signed.claims).map_err(|error| format!("cannot parse the ID token: {error}"))
+    }
+
+    /// Whether the token is from this provider, for this server, for this very sign-in, and of now.
+    pub(super) fn check(&self, settings: &Settings, nonce: &str, now: Timestamp) -> Result<(), String> {
+        let (issuer, own) = (self.iss.as_deref().unwrap_or_default(), &settings.client_id);
+        if issuer != settings.issuer && !(settings.issuer == GOOGLE && format!("https://{issuer}") == GOOGLE)
+        {
+            return Err(format!(
+                "the ID token was issued by `{issuer}`, but `issuer` in [oidc] is `{}`",
+                settings.issuer
+            ));
+        }
+        let audience = self.aud.as_ref().map_or(&[][..], Texts::all);
+        // OpenID Connect Core 3.1.3.7: with several audiences, `azp` must say that the token was issued to us.
+        let is_issued_to_us = match &self.azp {
+            Some(party) => party == own,
+            None => audience.iter().all(|audience| audience == own),
+        };
+        if !audience.contains(own) || !is_issued_to_us {
+            return Err("the ID token's audience does not match `client_id` in [oidc]".to_owned());
+        }
+        if self.nonce.as_deref() != Some(nonce) {
+            return Err("the ID token's nonce does not match this sign-in".to_owned());
+        }
+        let (start, end) =
+            self.iat.zip(self.exp).ok_or("the ID token is missing the `iat` or `exp` claim")?;
+        let (start, end) = (time(start.max(self.nbf.unwrap_or(start))), time(end));
+        if now.plus(CLOCK_SKEW_MAX) < start || now >= end.plus(CLOCK_SKEW_MAX) {
+            let [start, end, now] = [start, end, now].map(Timestamp::to_iso);
+            return Err(format!(
+                "the ID token is valid from {start} to {end}, but this server's clock shows {now}"
+            ));
+        }
+        match &settings.domain {
+            Some(domain) if !self.hd.as_ref().is_some_and(|hd| hd.eq_ignore_ascii_case(domain)) => {
+                Err(format!("this account does not belong to {domain}"))
+            }
+            _ if self.sub.is_empty() => Err("the ID token has no `sub` claim".to_owned()),
+            _ => Ok(()),
+        }
+    }
+
+    /// When the user last entered their credentials. Google, GitLab and Dex do not say, even with `max_age`.
+    pub(super) fn authenticated_at(&self) -> Option<Timestamp> {
+        self.auth_time.map(time)
+    }
+
+    /// Checks that the provider has honored `max_age`.
+    pub(super) fn check_recent(&self, now: Timestamp) -> Result<(), String> {
+        match self.authenticated_at().filter(|at| now.since(*at) >= RECENT_SIGN_IN) {
+            Some(at) => Err(format!(
+                "the identity provider last authenticated you at {}; sign out there and try again, or use a code",
+                at.to_iso()
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Okta has `email` in the token, but `email_verified` only in userinfo.
+    pub(super) fn lacks_email_verified(&self, settings: &Settings) -> bool {
+        self.email_verified.is_none() && !settings.trust_email
+    }
+
+    /// Whether the provider must be asked about the user: tokens of the code flow may be thin.
+    pub(super) fn is_thin(&self, settings: &Settings) -> bool {
+        let has_groups =
+            self.groups(settings).is_some() || self.elsewhere.contains_key(&settings.groups_claim);
+        self.email.is_none() || (!settings.roles.is_empty() && !has_groups)
+    }
+
+    /// Adds what the token lacks from the answer about its user.
+    pub(super) fn complete(&mut self, more: Self) -> Result<(), String> {
+        if more.sub != self.sub {
+            return Err("the userinfo response is for a different account than the ID token".to_owned());
+        }
+        if self.email.is_none() {
+            (self.email, self.email_verified) = (more.email, more.email_verified);
+        } else if self.email_verified.is_none() && more.email == self.email {
+            self.email_verified = more.email_verified;
+        }
+        self.preferred_username = self.preferred_username.take().or(more.preferred_username);
+        self.name = self.name.take().or(more.name);
+        self.zoneinfo = self.zoneinfo.take().or(more.zoneinfo);
+        for (name, value) in more.others {
+            self.others.entry(name).or_insert(value);
+        }
+        Ok(())
+    }
+
+    pub(super) fn identity(&self, settings: &Settings) -> Identity {
+        let ids = [format!("sub {}", self.sub)]
+            .into_iter()
+            .chain(self.oid.as_ref().map(|oid| format!("oid {oid}")));
+        Identity {
+            issuer: settings.issuer.as_str().into(),
+            ids: ids.map(|id| sha256_hex(&id).into()).collect(),
+        }
+    }
+
+    /// The address, if the provider's word for it counts.
+    pub(super) fn trusted_email(&self, settings: &Settings) -> Option<&str> {
+        if settings.trust_email {
+            return self.email.as_deref().or(self.preferred_username.as_deref());
+        }
+        self.email
+            .as_deref()
+            .filter(|_| self.email_verified.as_ref().is_some_and(|it| *it == true || *it == "true"))
+    }
+
+    /// `None`: no roles are configured, or the groups are unknown because there are too many.
+    pub(super) fn role(&self, settings: &Settings) -> Result<Option<Role>, String> {
+        let groups = self.groups(settings);
+        if settings.roles.is_empty()
+            || (groups.is_none() && self.elsewhere.contains_key(&settings.groups_claim))
+        {
+            return Ok(None);
+        }
+        // A missing claim means no groups: providers leave an empty one out.
+        let role = settings.role_of(groups.as_ref().map_or(&[], Texts::all));
+        role.map(Some).ok_or_else(|| {
+            format!(
+                "this account's `{}` claim contains none of the groups in [oidc.roles]",
+                settings.groups_claim
+            )
+        })
+    }
+
+    /// By the claim's whole name, or else as a path: `realm_access.roles`.
+    fn groups(&self, settings: &Settings) -> Option<Texts> {
+        let mut path = settings.groups_claim.split('.');
+        let nested = self
+            .others
+            .get(path.next()?)
+            .and_then(|first| path.try_fold(first, |value, name| value.get(name)));
+        Texts::deserialize(self.others.get(&settings.groups_claim).or(nested)?).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use serde_json::json;
+
+    use super::*;
+
+    fn claim() -> impl Strategy<Value = (&'static str, Value)> {
+        let times = prop::sample::select(vec!["exp", "iat", "nbf", "auth_time"]);
+        let others = prop::sample::select(vec![
+            "aud",
+            "azp",
+            "nonce",
+            "email",
+            "email_verified",
+            "groups",
+            "_claim_names",
+        ]);
+        let values = prop::sample::select(vec![
+            json!(null),
+            json!(true),
+            json!(""),
+            json!("pd"),
+            json!("ops"),
+            json!([]),
+            json!(["pd", "other"]),
+            json!([1]),
+            json!({"groups": "elsewhere"}),
+        ]);
+        prop_oneof![(times, any::<f64>().prop_map(Value::from)), (others, values)]
+    }
+
+    proptest! {
+        #[test]
+        fn no_claims_panic_or_pass_for_another_client(changes in prop::collection::vec(claim(), 0..5)) {
+            let settings = Settings {
+                issuer: "https://id.example".to_owned(),
+                client_id: "pd".to_owned(),
+                client_secret_file: None,
+                name: "Work".to_owned(),
+                scopes: Vec::new(),
+                groups_claim: "groups".to_owned(),
+                trust_email: false,
+                domain: None,
+                roles: vec![("ops".to_owned(), Role::User)],
+            };
+            let mut token = json!({"sub": "1", "iss": settings.issuer, "aud": "pd", "nonce": "n", "iat": 1000, "exp": 2000});
+            for (name, value) in changes {
+                token[name] = value;
+            }
+            let Ok(claims) = serde_json::from_value::<Claims>(token.clone()) else { return Ok(()) };
+            let now = Timestamp::from_millis(1_500_000);
+            if claims.check(&settings, "n", now).is_ok() {
+                prop_assert!(token["nonce"] == "n" && (token["aud"] == "pd" || token["azp"] == "pd"), "{token}");
+            }
+            prop_assert!(claims.check_recent(now).is_ok() || token["auth_time"].is_number());
+            prop_assert!(claims.trusted_email(&settings).is_none() || token["email_verified"] == true);
+            prop_assert!(claims.role(&settings) != Ok(Some(Role::User)) || token["groups"] == "ops");
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! Signing in by OpenID Connect: the code flow with PKCE.
+//!
+//! The server keeps nothing between the two requests. State, nonce and verifier follow from a secret in the browser's cookie.
+
+mod claims;
+mod provider;
+mod settings;
+
+use std::time::Duration;
+
+use axum::extract::Query;
+use axum::response::{IntoResponse as _, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use http::{StatusCode, header};
+use pd_base::address;
+use pd_base::details::one_line;
+use pd_domain::command::{Actor, CommandResult, NewUser, Operation, UserChange};
+use pd_domain::sign_in::{Identity, ProviderSignIn};
+use pd_domain::user::Role;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use self::claims::Claims;
+pub use self::provider::Provider;
+use self::provider::ProviderError;
+pub use self::settings::Settings;
+use super::browser::{Browser, Refusal};
+use super::codes::{NEXT_BYTES_MAX, refuse};
+use crate::{HOME, OWN_PAGE};
+use pd_api::deps::Deps;
+
+const CALLBACK: &str = "/login/oidc/callback";
+/// Followed by the start of the sign-in's `state`, so that each tab has its own cookie.
+const COOKIE_PREFIX: &str = "pd_oidc_";
+/// Unfinished sign-ins per browser.
+const COOKIES_MAX: usize = 5;
+/// How long a person may take at the provider.
+const LIFETIME: Duration = Duration::from_secs(15 * 60);
+/// Sent as `max_age` on re-authentication. It leaves the user half of `RECENT_SIGN_IN` to finish what they came for.
+const MAX_AGE: Duration = Duration::from_mins(5);
+const NAME_CHARS_MAX: usize = 100;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Start {
+    next: String,
+    /// Whether a user who is signed in connects an account.
+    connect: bool,
+    /// Whether the user must authenticate again, even if they are signed in at the provider.
+    again: bool,
+}
+
+/// A sign-in that has started. The browser keeps it in a cookie.
+#[derive(Serialize, Deserialize)]
+struct Attempt {
+    secret: String,
+    next: String,
+    connect: bool,
+    again: bool,
+}
+
+impl Attempt {
+    fn to_cookie(&self) -> String {
+        URL_SAFE_NO_PAD.encode(serde_json::to_vec(self).expect("strings and booleans"))
+    }
+
+    fn from_cookie(value: &str) -> Option<Self> {
+        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(value).ok()?).ok()
+    }
+}
+
+fn cookie_name(state: &str) -> String {
+    COOKIE_PREFIX.chars().chain(state.chars().filter(char::is_ascii_alphanumeric).take(8)).collect()
+}
+
+/// The provider redirects to `public_url`, whatever a proxy says about this request.
+fn at_public_url(mut browser: Browser) -> Browser {
+    browser.is_https |= browser.links.called("").starts_with("https:");
+    browser
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Return {
+    code: String,
+    state: String,
+    iss: Option<String>,
+    error: Option<String>,
+    error_description: Option<String>,
+}
+
+/// One of the values of a sign-in, none of which tells its secret.
+fn derived(what: &str, secret: &str) -> String {
+    URL_SAFE_NO_PAD.encode(Sha256::digest(format!("{what} {secret}")))
+}
+
+fn provider(browser: &Browser) -> Result<&Provider, Refusal> {
+    browser
+        .app
+        .oidc
+        .as_deref()
+        .ok_or_else(|| Refusal::Denied("SSO is not configured on this server".to_owned()))
+}
+
+pub(super) async fn start(browser: Browser, Query(start): Query<Start>) -> Response {
+    if start.connect && !browser.session().is_some_and(|session| browser.has_signed_in_recently(&session)) {
+        return browser.ask_to_sign_in("again", OWN_PAGE);
+    }
+    let browser = at_public_url(browser);
+    let Start { next, connect, again } = start;
+    let next = if next.starts_with('/') && next.len() <= NEXT_BYTES_MAX { next } else { HOME.to_owned() };
+    let attempt = Attempt { secret: browser.random_secret(), next, connect, again };
+    let url = match browser.app.counting_failure(browser.client, authorization_url(&browser, &attempt)).await
+    {
+        Ok(url) => url,
+        Err(refusal) => return refuse(&browser, &refusal),
+    };
+    let mut response = (StatusCode::SEE_OTHER, [(header::LOCATION, url)]).into_response();
+    // Browsers send the oldest cookie first.
+    let unfinished: Vec<_> = browser.cookie_names().filter(|name| name.starts_with(COOKIE_PREFIX)).collect();
+    for name in unfinished.iter().rev().skip(COOKIES_MAX - 1).take(COOKIES_MAX) {
+        response = browser.remove_cookie(response, name);
+    }
+    browser.set_cookie(
+        response,
+        &cookie_name(&derived("state", &attempt.secret)),
+        &attempt.to_cookie(),
+        LIFETIME,
+    )
+}
+
+async fn authorization_url(browser: &Browser, attempt: &Attempt) -> Result<String, Refusal> {
+    let provider = provider(browser)?;
+    let published = provider.published().await?;
+    let secret = &attempt.secret;
+    let mut url = published.metadata.authorization_endpoint.clone();
+    url.query_pairs_mut().extend_pairs([
+        ("response_type", "code"),
+        ("client_id", &provider.settings.client_id),
+        ("redirect_uri", &browser.links.called(CALLBACK)),
+        ("scope", &published.metadata.scopes_for(&provider.settings).join(" ")),
+        ("state", &derived("state", secret)),
+        ("nonce", &derived("nonce", secret)),
+        ("code_challenge", &URL_SAFE_NO_PAD.encode(Sha256::digest(derived("verifier", secret)))),
+        ("code_challenge_method", "S256"),
+    ]);
+    if attempt.again {
+        url.query_pairs_mut().append_pair("max_age", &MAX_AGE.as_secs().to_string());
+    }
+    Ok(url.into())
+}
+
+pub(super) async fn finish(browser: Browser, Query(answer): Query<Return>) -> Response {
+    let browser = at_public_url(browser);
+    let cookie = cookie_name(&answer.state);
+    let attempt = browser.cookie(&cookie).and_then(Attempt::from_cookie);
+    let signed_in = browser.app.counting_failure(browser.client, sign_in(&browser, attempt, answer)).await;
+    let response = signed_in.unwrap_or_else(|refusal| refuse(&browser, &refusal));
+    browser.remove_cookie(response, &cookie)
+}
+
+async fn sign_in(browser: &Browser, attempt: Option<Attempt>, answer: Return) -> Result<Response, Refusal> {
+    let provider = provider(browser)?;
+    let settings = &provider.settings;
+    let Some(attempt) = attempt.filter(|attempt| answer.state == derived("state", &attempt.secret)) else {
+        return Err(Refusal::Denied(format!(
+            "the sign-in timed out or was not started in this browser at {}",
+            browser.links.called("/login")
+        )));
+    };
+    let claims = vouched_claims(browser, provider, &attempt.secret, answer).await?;
+    if attempt.again {
+        claims.check_recent(browser.api.deps.clock.now()).map_err(Refusal::Denied)?;
+    }
+    let _permit = browser.app.command_permit()?;
+    let identity = claims.identity(settings);
+    let role = match claims.role(settings) {
+        Ok(role) => role,
+        Err(no_group) => {
+            demote(&browser.api.deps, &identity).await;
+            return Err(Refusal::Denied(no_group));
+        }
+    };
+    let current =
+        browser.session().filter(|session| attempt.connect && browser.has_signed_in_recently(session));
+    let session_secret = browser.random_secret();
+    let vouched = ProviderSignIn {
+        identity,
+        connects: current.and_then(|session| session.user),
+        person: claims.trusted_email(settings).and_then(|email| person(&browser.api.deps, email, &claims)),
+        role,
+        session: browser.new_session(&session_secret),
+        authenticated_at: claims.authenticated_at(),
+    };
+    browser.app.start_session(None, Operation::SignInByProvider(Box::new(vouched))).await?;
+    Ok(browser.welcome(&session_secret, if attempt.connect { OWN_PAGE } else { &attempt.next }))
+}
+
+/// A user who has lost all groups must not keep their role through older sessions, tokens or sign-in codes.
+async fn demote(deps: &Deps, identity: &Identity) {
+    let Some(id) = identity.user_to_demote(&deps.incidents.borrow()) else { return };
+    let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
+    let reason = match deps.commands.submit(Actor::SERVER, None, Operation::UpdateUser { id, change }).await {
+        Ok(CommandResult::Done(_)) => {
+            return tracing::warn!(user = %id, "user is no longer in any mapped SSO group; demoted to observer");
+        }
+        Ok(CommandResult::Rejected(rejection)) => rejection.to_string(),
+        Err(error) => error.to_string(),
+    };
+    tracing::warn!(user = %id, reason, "user is no longer in any mapped SSO group but could not be demoted");
+}
+
+async fn vouched_claims(
+    browser: &Browser,
+    provider: &Provider,
+    secret: &str,
+    answer: Return,
+) -> Result<Claims, Refusal> {
+    let Return { code, iss, error, error_description, .. } = answer;
+    let settings = &provider.settings;
+    if let Some(error) = error {
+        return Err(ProviderError { error, error_description }.refusal());
+    }
+    if iss.is_some_and(|iss| iss != settings.issuer) {
+        return Err(Refusal::Denied("the response came from a different issuer".to_owned()));
+    }
+    let tokens =
+        provider.redeem(&code, &derived("verifier", secret), &browser.links.called(CALLBACK)).await?;
+    let header = claims::header(&tokens.id_token).map_err(Refusal::Denied)?;
+    let published = provider.published_with(header.kid.as_deref()).await?;
+    let mut claims = Claims::verified(&tokens.id_token, &header, &published.keys).map_err(Refusal::Denied)?;
+    claims
+        .check(settings, &derived("nonce", secret), browser.api.deps.clock.now())
+        .map_err(Refusal::Denied)?;
+    let user_info = if claims.is_thin(settings) {
+        provider.user_info(&tokens).await?
+    } else if claims.lacks_email_verified(settings) {
+        // Only a first sign-in needs it, so a failure must not lock out linked users.
+        provider.user_info(&tokens).await.unwrap_or_default()
+    } else {
+        None
+    };
+    if let Some(user_info) = user_info {
+        claims.complete(user_info).map_err(Refusal::Denied)?;
+    }
+    Ok(claims)
+}
+
+/// `None`: that is no address.
+fn person(deps: &Deps, email: &str, claims: &Claims) -> Option<NewUser> {
+    let (email, key) = (address::email(email).ok()?, deps.keyring.new_user_key(&*deps.ids));
+    let name = claims.name.as_deref().map(one_line).filter(|name| !name.trim().is_empty());
+    let name = name.as_deref().or(email.split('@').next())?.chars().take(NAME_CHARS_MAX).collect::<String>();
+    let time_zone = claims.zoneinfo.as_deref().and_then(|zone| address::time_zone(zone).ok());
+    Some(NewUser {
+        email: deps.keyring.seal(&key, &email, &*deps.ids).ok()?,
+        key,
+        name: name.into(),
+        role: Role::Observer,
+        time_zone: time_zone.as_deref().unwrap_or("UTC").into(),
+        job_title: None,
+        description: None,
+        color: None,
+    })
+}

@@ -1,0 +1,246 @@
+//! Requests to the identity provider, and its keys.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jsonwebtoken::jwk::{Jwk, PublicKeyUse};
+use pd_base::clock::{SharedClock, within};
+use pd_base::details::one_line;
+use pd_base::mutex::Mutex;
+use pd_channels::http_client::causes;
+use pd_channels::{Proxy, read_secret};
+use reqwest::{Client, RequestBuilder, redirect};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::Semaphore;
+use url::{Url, form_urlencoded};
+
+use super::claims::Claims;
+use super::settings::{Settings, is_safe};
+use crate::sign_in::browser::Refusal;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const ANSWER_BYTES_MAX: usize = 1 << 20;
+const REQUESTS_MAX: usize = 16;
+const RELOAD_EVERY: Duration = Duration::from_hours(1);
+/// Keys change without notice. A token with an unknown one has them reloaded, but not more often than this.
+const RELOAD_EARLY_EVERY: Duration = Duration::from_secs(5 * 60);
+
+pub struct Provider {
+    pub(super) settings: Settings,
+    secret: Option<String>,
+    client: Client,
+    clock: SharedClock,
+    requests: Semaphore,
+    /// Held for a copy, and never across an await.
+    cache: Mutex<Cache>,
+}
+
+#[derive(Clone, Default)]
+struct Cache {
+    /// With the time at which it is to be reloaded.
+    published: Option<(Arc<Published>, Duration)>,
+    reloaded_early_at: Option<Duration>,
+}
+
+/// What the provider publishes about itself.
+pub(super) struct Published {
+    pub(super) metadata: Metadata,
+    /// Only those that sign.
+    pub(super) keys: Vec<Jwk>,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Metadata {
+    issuer: String,
+    pub(super) authorization_endpoint: Url,
+    token_endpoint: Url,
+    jwks_uri: Url,
+    userinfo_endpoint: Option<Url>,
+    token_endpoint_auth_methods_supported: Option<Vec<String>>,
+    scopes_supported: Option<Vec<String>>,
+}
+
+impl Metadata {
+    pub(super) fn scopes_for<'a>(&self, settings: &'a Settings) -> Vec<&'a str> {
+        let mut scopes = vec!["openid"];
+        scopes.extend(settings.scopes.iter().map(String::as_str).filter(|scope| *scope != "openid"));
+        // Dex and Okta send groups only with this scope, while others reject a scope that they do not know.
+        let is_supported = self.scopes_supported.iter().flatten().any(|scope| scope == "groups");
+        if is_supported && !settings.roles.is_empty() && !scopes.contains(&"groups") {
+            scopes.push("groups");
+        }
+        scopes
+    }
+}
+
+#[derive(Deserialize)]
+pub(super) struct Tokens {
+    pub(super) id_token: String,
+    access_token: Option<String>,
+}
+
+impl Provider {
+    /// Asks the provider nothing, so that a server starts while it is away.
+    ///
+    /// # Errors
+    /// The secret or the system's certificates cannot be read.
+    pub fn new(settings: Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
+        let secret = settings.client_secret_file.as_deref().map(read_secret).transpose()?;
+        let client =
+            proxy.client_builder().redirect(redirect::Policy::none()).pool_max_idle_per_host(0).build();
+        let client = client.map_err(|error| causes(&error))?;
+        Ok(Self {
+            settings,
+            secret,
+            client,
+            clock,
+            requests: Semaphore::new(REQUESTS_MAX),
+            cache: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.settings.name
+    }
+
+    /// What was read last stays in use while the provider does not answer.
+    pub(super) async fn published(&self) -> Result<Arc<Published>, Refusal> {
+        let known = self.cache.lock().published.clone();
+        match known {
+            Some((known, due)) if self.clock.monotonic() < due => Ok(known),
+            Some((known, _)) => Ok(self.load().await.unwrap_or(known)),
+            None => self.load().await,
+        }
+    }
+
+    /// The same, reloaded if no key has this id.
+    pub(super) async fn published_with(&self, key_id: Option<&str>) -> Result<Arc<Published>, Refusal> {
+        let (known, now) = (self.published().await?, self.clock.monotonic());
+        let is_known = known.keys.iter().any(|key| key.common.key_id.as_deref() == key_id);
+        if is_known || self.cache.lock().reloaded_early_at.is_some_and(|at| now < at + RELOAD_EARLY_EVERY) {
+            return Ok(known);
+        }
+        self.cache.lock().reloaded_early_at = Some(now);
+        Ok(self.load().await.unwrap_or(known))
+    }
+
+    async fn load(&self) -> Result<Arc<Published>, Refusal> {
+        #[derive(Deserialize)]
+        struct KeySet {
+            /// Each is read by itself: one of an unknown kind must not spoil the others.
+            keys: Vec<serde_json::Value>,
+        }
+        let issuer = &self.settings.issuer;
+        let address = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
+        let metadata: Metadata = self.ask(self.client.get(address)).await?;
+        if metadata.issuer != *issuer {
+            let own = &metadata.issuer;
+            return Err(Refusal::Unavailable(format!(
+                "the identity provider reports its issuer as `{own}`, but `issuer` in [oidc] is `{issuer}`"
+            )));
+        }
+        if ![&metadata.authorization_endpoint, &metadata.token_endpoint, &metadata.jwks_uri]
+            .into_iter()
+            .chain(&metadata.userinfo_endpoint)
+            .all(is_safe)
+        {
+            return Err(Refusal::Unavailable(
+                "the identity provider advertises a non-HTTPS endpoint".to_owned(),
+            ));
+        }
+        let KeySet { keys } = self.ask(self.client.get(metadata.jwks_uri.clone())).await?;
+        let keys = keys.into_iter().filter_map(|key| serde_json::from_value::<Jwk>(key).ok());
+        let keys = keys
+            .filter(|key| key.common.public_key_use.as_ref().is_none_or(|it| *it == PublicKeyUse::Signature))
+            .collect();
+        let published = Arc::new(Published { metadata, keys });
+        self.cache.lock().published = Some((Arc::clone(&published), self.clock.monotonic() + RELOAD_EVERY));
+        Ok(published)
+    }
+
+    pub(super) async fn redeem(
+        &self,
+        code: &str,
+        verifier: &str,
+        redirect_uri: &str,
+    ) -> Result<Tokens, Refusal> {
+        let (published, id) = (self.published().await?, &self.settings.client_id);
+        let mut request = self.client.post(published.metadata.token_endpoint.clone());
+        let mut form = vec![
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("code_verifier", verifier),
+            ("redirect_uri", redirect_uri),
+        ];
+        let methods = published.metadata.token_endpoint_auth_methods_supported.as_ref();
+        match &self.secret {
+            Some(secret) if methods.is_none_or(|all| all.iter().any(|it| it == "client_secret_basic")) => {
+                let encoded =
+                    |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+                request = request.basic_auth(encoded(id), Some(encoded(secret)));
+            }
+            Some(secret) => form.extend([("client_id", id.as_str()), ("client_secret", secret)]),
+            None => form.push(("client_id", id)),
+        }
+        let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        self.ask(request.header(http::header::CONTENT_TYPE, "application/x-www-form-urlencoded").body(body))
+            .await
+    }
+
+    /// `None`: the provider has no such endpoint.
+    pub(super) async fn user_info(&self, tokens: &Tokens) -> Result<Option<Claims>, Refusal> {
+        let Some((url, token)) =
+            self.published().await?.metadata.userinfo_endpoint.clone().zip(tokens.access_token.as_ref())
+        else {
+            return Ok(None);
+        };
+        self.ask(self.client.get(url).bearer_auth(token)).await.map(Some)
+    }
+
+    async fn ask<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, Refusal> {
+        let _turn = self.requests.try_acquire().map_err(|_| Refusal::TooMany)?;
+        let away = |why: String| {
+            Refusal::Unavailable(format!(
+                "{} is unavailable ({why}); sign in with a code instead",
+                self.name()
+            ))
+        };
+        let read = async {
+            let (mut response, mut body) =
+                (request.header(http::header::ACCEPT, "application/json").send().await?, Vec::new());
+            while body.len() <= ANSWER_BYTES_MAX
+                && let Some(chunk) = response.chunk().await?
+            {
+                body.extend(chunk);
+            }
+            Ok::<_, reqwest::Error>((response.status(), body))
+        };
+        let answer = within(&*self.clock, TIMEOUT, read)
+            .await
+            .ok_or_else(|| away(format!("no response within {} s", TIMEOUT.as_secs())))?;
+        let (status, body) = answer.map_err(|error| away(causes(&error.without_url())))?;
+        match serde_json::from_slice::<ProviderError>(&body) {
+            _ if status.is_success() => {
+                serde_json::from_slice(&body).map_err(|error| away(format!("invalid response: {error}")))
+            }
+            Ok(error) if status.is_client_error() => Err(error.refusal()),
+            _ => Err(away(format!("HTTP {status}"))),
+        }
+    }
+}
+
+/// An error of OAuth.
+#[derive(Deserialize)]
+pub(super) struct ProviderError {
+    pub(super) error: String,
+    pub(super) error_description: Option<String>,
+}
+
+impl ProviderError {
+    pub(super) fn refusal(&self) -> Refusal {
+        let more = self.error_description.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
+        let said: String = one_line(&format!("{}{more}", self.error)).chars().take(300).collect();
+        Refusal::Denied(format!("the identity provider rejected the request ({said})"))
+    }
+}

@@ -1,0 +1,116 @@
+//! `[oidc]` of the server's configuration.
+
+use std::path::PathBuf;
+
+use pd_base::config::{Section, non_empty, path};
+use pd_domain::user::Role;
+use url::{Host, Url};
+
+pub(super) const GOOGLE: &str = "https://accounts.google.com";
+/// The highest first.
+const ROLES: [(&str, Role); 4] = [
+    ("admin", Role::Admin),
+    ("user", Role::User),
+    ("limited_user", Role::LimitedUser),
+    ("observer", Role::Observer),
+];
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Settings {
+    /// Exactly as written: a slash at its end counts.
+    pub issuer: String,
+    pub client_id: String,
+    /// `None`: a public client.
+    pub client_secret_file: Option<PathBuf>,
+    /// What the button calls the provider.
+    pub name: String,
+    pub scopes: Vec<String>,
+    pub groups_claim: String,
+    /// Whether addresses count that the provider does not mark as verified.
+    pub trust_email: bool,
+    /// The claim `hd` that Google gives the accounts of an organisation.
+    pub domain: Option<String>,
+    /// Each group with its role, the highest first. Empty: roles are set in `pd`.
+    pub roles: Vec<(String, Role)>,
+}
+
+impl Settings {
+    /// `None`: there is no such section, or it has errors, which are reported.
+    pub fn read(section: &mut Section<'_, '_>, public_url: Option<&Url>) -> Option<Self> {
+        let (issuer, client_id) = (section.text("issuer", issuer), section.text("client_id", non_empty));
+        let client_secret_file = section.text("client_secret_file", path);
+        let (name, domain) = (section.text("name", non_empty), section.text("domain", non_empty));
+        let scopes = section
+            .texts("scopes", non_empty)
+            .unwrap_or_else(|| vec!["email".to_owned(), "profile".to_owned()]);
+        let groups_claim = section.text("groups_claim", non_empty).unwrap_or_else(|| "groups".to_owned());
+        let trust_email = section.boolean("trust_email").unwrap_or(false);
+        let (mut groups, mut roles) = (section.section("roles"), Vec::new());
+        for (key, role) in ROLES {
+            roles.extend(groups.texts(key, non_empty).into_iter().flatten().map(|group| (group, role)));
+        }
+        groups.finish();
+        section.finish();
+        if section.is_present()
+            && !(section.has("issuer") && section.has("client_id") && public_url.is_some())
+        {
+            section.report_key(
+                "issuer",
+                "[oidc] is incomplete",
+                "expected `issuer`, `client_id`, and a top-level `public_url`",
+            );
+        }
+        if issuer.as_deref() == Some(GOOGLE) && domain.is_none() {
+            section.report_key(
+                "issuer",
+                "anyone with a Google account could sign in",
+                "set `domain` to your organization's domain",
+            );
+        }
+        let name = name.or_else(|| Some(Url::parse(issuer.as_ref()?).ok()?.host_str()?.to_owned()))?;
+        Some(Self {
+            issuer: issuer?,
+            client_id: client_id?,
+            client_secret_file,
+            name,
+            scopes,
+            groups_claim,
+            trust_email,
+            domain,
+            roles,
+        })
+    }
+
+    /// The highest role of these groups. Keycloak writes them as paths: `/ops`.
+    pub(super) fn role_of(&self, groups: &[String]) -> Option<Role> {
+        let is_member = |wanted: &str| {
+            groups.iter().any(|group| group.trim_start_matches('/') == wanted.trim_start_matches('/'))
+        };
+        self.roles.iter().find(|(group, _)| is_member(group)).map(|(_, role)| *role)
+    }
+}
+
+/// Secrets go there, so only over HTTPS, or on this machine.
+pub(super) fn is_safe(url: &Url) -> bool {
+    let is_local = match url.host() {
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        host => host == Some(Host::Domain("localhost")),
+    };
+    url.scheme() == "https" || (url.scheme() == "http" && is_local)
+}
+
+fn issuer(text: &str) -> Result<String, String> {
+    let url = Url::parse(text)
+        .ok()
+        .filter(|url| is_safe(url) && url.query().is_none() && !url.path().contains("/.well-known/"));
+    let url = url.ok_or("expected the provider's issuer, an https URL without `.well-known`")?;
+    if url.host_str() == Some("login.microsoftonline.com")
+        && ["/common", "/organizations"].iter().any(|it| url.path().starts_with(it))
+    {
+        return Err(
+            "expected a tenant-specific issuer: https://login.microsoftonline.com/TENANT_ID/v2.0".to_owned()
+        );
+    }
+    Ok(text.to_owned())
+}

@@ -1,0 +1,166 @@
+//! The formats in which people read times: weekday, day and month, and a 24-hour clock.
+
+use std::time::Duration;
+
+use jiff::civil::Date;
+
+use super::Timestamp;
+use crate::zone::Zone;
+
+/// Further from now than this, a date is shown with its year.
+const YEAR_IMPLIED_WITHIN: Duration = Duration::from_hours(180 * 24);
+
+impl Zone {
+    /// `Mon 5 Jan 2026 08:00`
+    pub fn format(&self, at: Timestamp) -> String {
+        self.strftime(at, "%a %-d %b %Y %H:%M")
+    }
+
+    /// `Mon 5 Jan 2026 08:00 Europe/Berlin`
+    pub fn format_with_zone(&self, at: Timestamp) -> String {
+        format!("{} {}", self.format(at), self.label(at))
+    }
+
+    /// `Mon 5 Jan 08:00`
+    pub fn format_short(&self, at: Timestamp) -> String {
+        self.strftime(at, "%a %-d %b %H:%M")
+    }
+
+    /// `Mon 5 Jan 08:00`, with the year only if it is not obvious.
+    pub fn format_dated(&self, at: Timestamp, now: Timestamp) -> String {
+        if is_year_implied(at, now) { self.format_short(at) } else { self.format(at) }
+    }
+
+    /// `08:00` today, and otherwise as [`Self::format_dated`].
+    pub fn format_near(&self, at: Timestamp, now: Timestamp) -> String {
+        if self.days_until(at, now) == 0 { self.format_time(at) } else { self.format_dated(at, now) }
+    }
+
+    /// As [`Self::format_near`], with seconds.
+    pub fn format_near_exact(&self, at: Timestamp, now: Timestamp) -> String {
+        self.format_near(at, now) + &self.strftime(at, ":%S")
+    }
+
+    /// For a narrow column: `08:00` today, and otherwise `Mon 08:00`.
+    pub fn format_narrow(&self, at: Timestamp, now: Timestamp) -> String {
+        if self.days_until(at, now) == 0 { self.format_time(at) } else { self.strftime(at, "%a %H:%M") }
+    }
+
+    /// `today 08:00`, `Mon 08:00` in the next six days, and otherwise as [`Self::format_dated`].
+    pub fn format_upcoming(&self, at: Timestamp, now: Timestamp) -> String {
+        match self.days_until(at, now) {
+            0 => format!("today {}", self.format_time(at)),
+            1..=6 => self.format_narrow(at, now),
+            _ => self.format_dated(at, now),
+        }
+    }
+
+    /// Without abbreviations, for messages that may be read aloud: `tomorrow 09:00`, `Monday 12 January 09:00`.
+    pub fn format_spoken(&self, at: Timestamp, now: Timestamp) -> String {
+        match self.days_until(at, now) {
+            0 => self.strftime(at, "today %H:%M"),
+            1 => self.strftime(at, "tomorrow %H:%M"),
+            _ => self.strftime(at, "%A %-d %B %H:%M"),
+        }
+    }
+
+    /// `08:00`
+    pub fn format_time(&self, at: Timestamp) -> String {
+        self.strftime(at, "%H:%M")
+    }
+
+    /// `08:00:30`
+    pub fn format_time_exact(&self, at: Timestamp) -> String {
+        self.strftime(at, "%H:%M:%S")
+    }
+
+    /// `Mon 5 Jan`, with the year only if it is not obvious.
+    pub fn format_day(&self, at: Timestamp, now: Timestamp) -> String {
+        self.strftime(at, if is_year_implied(at, now) { "%a %-d %b" } else { "%a %-d %b %Y" })
+    }
+
+    /// For a confirmation, which leaves nothing implied: `from Sat 19 Dec 2026 22:00 to Sun 20 Dec 2026 02:00 Europe/Berlin`.
+    pub fn format_span(&self, start: Timestamp, end: Timestamp) -> String {
+        format!("from {} to {}", self.format(start), self.format_with_zone(end))
+    }
+
+    /// `Mon 5 Jan, 09:00–17:00`, `Mon 5 Jan 09:00 – Mon 12 Jan 09:00`, or whole days with the last one included:
+    /// `Mon 5 Jan – Fri 9 Jan`.
+    pub fn format_range(&self, start: Timestamp, end: Timestamp, now: Timestamp) -> String {
+        let last = end.minus(Duration::from_millis(1));
+        let first_day = self.format_day(start, now);
+        match (self.is_whole_days(start, end), self.days_until(last, start) == 0) {
+            (true, true) => first_day,
+            (true, false) => format!("{first_day} – {}", self.format_day(last, now)),
+            (false, true) => {
+                format!("{first_day}, {}–{}", self.format_time(start), self.format_end_time(end))
+            }
+            (false, false) => format!("{} – {}", self.format_dated(start, now), self.format_dated(end, now)),
+        }
+    }
+
+    /// Whether both ends are at the start of a day.
+    pub fn is_whole_days(&self, start: Timestamp, end: Timestamp) -> bool {
+        self.start_of_day(start) == start && self.start_of_day(end) == end
+    }
+
+    /// An end at midnight belongs to the day before.
+    pub(super) fn format_end_time(&self, end: Timestamp) -> String {
+        if self.start_of_day(end) == end { "24:00".to_owned() } else { self.format_time(end) }
+    }
+
+    fn days_until(&self, at: Timestamp, now: Timestamp) -> i64 {
+        let date = |at| -> Date { self.civil(at).date() };
+        date(now).duration_until(date(at)).as_hours() / 24
+    }
+
+    fn strftime(&self, at: Timestamp, format: &str) -> String {
+        self.civil(at).strftime(format).to_string()
+    }
+}
+
+fn is_year_implied(at: Timestamp, now: Timestamp) -> bool {
+    at.since(now).max(now.since(at)) < YEAR_IMPLIED_WITHIN
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+    use crate::time::parse::TimeParser;
+
+    /// Tuesday evening in California, and already Wednesday in UTC.
+    fn california() -> (Zone, Timestamp) {
+        (Zone::named("America/Los_Angeles").unwrap(), Timestamp::parse("2026-12-30T03:00:00Z").unwrap())
+    }
+
+    #[test]
+    fn detail_grows_with_distance_from_now() {
+        let (zone, now) = california();
+        for (typed, near, upcoming) in [
+            ("today 22:00", "22:00", "today 22:00"),
+            ("monday 9am", "Mon 4 Jan 09:00", "Mon 09:00"),
+            ("tuesday 9am", "Tue 5 Jan 09:00", "Tue 5 Jan 09:00"),
+            ("1 dec 9am", "Wed 1 Dec 2027 09:00", "Wed 1 Dec 2027 09:00"),
+        ] {
+            let at = TimeParser::new(zone.clone(), now).start(typed).unwrap();
+            assert_eq!([zone.format_near(at, now), zone.format_upcoming(at, now)], [near, upcoming]);
+        }
+    }
+
+    #[test]
+    fn range_of_days_ends_on_its_last_day() {
+        let (zone, now) = california();
+        let parser = TimeParser::new(zone.clone(), now);
+        for (typed, expected) in [
+            ("jan 4..jan 8", "Mon 4 Jan – Fri 8 Jan"),
+            ("jan 4", "Mon 4 Jan"),
+            ("jan 4 9am..5pm", "Mon 4 Jan, 09:00–17:00"),
+            ("jan 4 6pm..24:00", "Mon 4 Jan, 18:00–24:00"),
+            ("jan 4 9pm..9am", "Mon 4 Jan 21:00 – Tue 5 Jan 09:00"),
+        ] {
+            let (start, end) = parser.range(typed).unwrap();
+            assert_eq!(zone.format_range(start, end, now), expected);
+        }
+    }
+}

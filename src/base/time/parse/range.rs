@@ -1,0 +1,122 @@
+//! Parses a range of days or hours: `dec 28..jan 3`, `Jan 4-8`, `wed 2pm-6pm`, `next week`.
+
+use std::time::Duration;
+
+use jiff::ToSpan as _;
+
+use super::instant::time_error;
+use super::{Direction, TimeError, TimeParser, words};
+use crate::time::Timestamp;
+
+const SEPARATORS: [&str; 7] = ["...", "..", "…", "–", " - ", " to ", " until "];
+const DAY: Duration = Duration::from_hours(24);
+/// A start without a year that is further ahead than this means a day in the last few weeks.
+const AHEAD_MAX: Duration = Duration::from_hours(330 * 24);
+/// A longer range whose end has no year was most likely typed backwards.
+const LENGTH_MAX: Duration = Duration::from_hours(300 * 24);
+
+type Range = (Timestamp, Timestamp);
+
+impl TimeParser {
+    /// A range, or one day. A last day without a time of day counts whole.
+    ///
+    /// # Errors
+    /// A time is invalid, or the range runs backwards.
+    pub fn range(&self, typed: &str) -> Result<Range, TimeError> {
+        if let Some(week) = self.week(typed) {
+            return Ok(week);
+        }
+        let (start, end) = match split(typed) {
+            Some((first, last)) => self.between(typed, first, Some(last))?,
+            // Dates and UTC offsets have hyphens too, so a hyphen separates only if nothing else makes sense.
+            None => self.between(typed, typed, None).or_else(|error| self.hyphenated(typed).ok_or(error))?,
+        };
+        let end_year = self.zone.civil(end.minus(DAY)).year();
+        if end.since(start) > LENGTH_MAX && !typed.contains(&end_year.to_string()) && names_month(typed) {
+            let days = end.since(start).as_secs() / DAY.as_secs();
+            let message =
+                format!("`{typed}` would last {days} days, until {}", self.zone.format_with_zone(end));
+            return Err(time_error(message, "put the earlier date first, or add the year to the end"));
+        }
+        Ok((start, end))
+    }
+
+    /// The range with its ends exchanged, to suggest when [`Self::range`] rejects it.
+    pub fn reversed_range(&self, typed: &str) -> Option<Range> {
+        let (first, last) = split(typed).or_else(|| split_at_hyphen(typed))?;
+        self.range(&format!("{last}..{first}")).ok()
+    }
+
+    /// From Monday to Sunday.
+    fn week(&self, typed: &str) -> Option<Range> {
+        let weeks_ahead = match words::split(&typed.to_lowercase()).join(" ").as_str() {
+            "last week" => -1,
+            "this week" => 0,
+            "next week" => 1,
+            _ => return None,
+        };
+        let zone = &self.zone;
+        let today = zone.civil(self.now).date();
+        let monday = today.saturating_sub(today.weekday().to_monday_zero_offset().days());
+        let start_of_week = |weeks: i32| zone.instant(monday.saturating_add(weeks.weeks()).into());
+        Some((start_of_week(weeks_ahead), start_of_week(weeks_ahead + 1)))
+    }
+
+    fn hyphenated(&self, typed: &str) -> Option<Range> {
+        let (first, last) = split_at_hyphen(typed)?;
+        self.between(typed, first, Some(last)).ok()
+    }
+
+    fn between(&self, typed: &str, first: &str, last: Option<&str>) -> Result<Range, TimeError> {
+        let is_one_day = last.is_none();
+        let (first, last) = (first.trim(), last.unwrap_or(first).trim());
+        let (first, last) = (&with_month_of(first, last), &with_month_of(last, first));
+        let zone = &self.zone;
+        let midnight = |at: Timestamp| zone.instant(zone.civil(at).date().into());
+        let just_before = |at: Timestamp| Direction::Ahead(at.minus(Duration::from_millis(1)));
+        let mut start =
+            self.parse(if first.is_empty() { "now" } else { first }, just_before(midnight(self.now)))?;
+        if start.since(self.now) > AHEAD_MAX {
+            start = self.parse(first, Direction::Near)?;
+        }
+        let end = self.parse(last, just_before(midnight(start)))?;
+        let has_time = end != midnight(end) || last.contains(':') || last.to_lowercase().contains("midnight");
+        let end = match zone.civil(end).date().tomorrow() {
+            Ok(next) if !has_time => zone.instant(next.into()),
+            _ if end <= start && !is_one_day => self.end(last, start)?,
+            _ => end,
+        };
+        if end <= start {
+            let message = format!("invalid range `{typed}`: the end must be after the start");
+            let hint = "specify a day or a range, such as 'dec 28..jan 3' or 'friday 14:00..18:00'";
+            return Err(time_error(message, hint));
+        }
+        Ok((start, end))
+    }
+}
+
+fn split(typed: &str) -> Option<(&str, &str)> {
+    SEPARATORS.iter().find_map(|separator| typed.split_once(separator))
+}
+
+fn split_at_hyphen(typed: &str) -> Option<(&str, &str)> {
+    let (first, last) = typed.split_once('-')?;
+    // In `2-6pm`, the start would be read as 02:00.
+    let is_half_missing = last.to_lowercase().ends_with("pm") && !first.to_lowercase().ends_with('m');
+    (!first.is_empty() && !last.contains('-') && !is_half_missing).then_some((first, last))
+}
+
+fn names_month(text: &str) -> bool {
+    text.to_lowercase().split(|letter: char| !letter.is_alphabetic()).any(|word| words::month(word).is_some())
+}
+
+/// In `jan 4-8` and `4-8 jan`, the bare number is a day of the month that the other end names.
+fn with_month_of(part: &str, other: &str) -> String {
+    let is_bare_number = matches!(part.len(), 1 | 2) && part.bytes().all(|byte| byte.is_ascii_digit());
+    match words::split(&other.to_lowercase()).as_slice() {
+        [month, _] | [_, month] if is_bare_number && words::month(month).is_some() => {
+            format!("{month} {part}")
+        }
+        _ => part.to_owned(),
+    }
+}

@@ -1,0 +1,107 @@
+//! Checks that a valid address is also one that the configured providers can send to.
+
+use std::collections::BTreeSet;
+
+use pd_base::address::AddressError;
+use pd_domain::channel::Channel;
+
+use crate::{ContactAddress, check_address, ntfy};
+
+/// What the configured providers require of addresses. The default requires nothing, and neither does a channel without
+/// providers, so that users can be set up first.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct AddressRules {
+    /// The phone channels whose providers all need international numbers.
+    pub(crate) needs_country_code: BTreeSet<Channel>,
+    /// Whether ntfy topics must be URLs, because no default server is configured.
+    pub(crate) needs_ntfy_url: bool,
+    pub(crate) gateways: BTreeSet<String>,
+    pub(crate) without_provider: BTreeSet<Channel>,
+}
+
+impl AddressRules {
+    /// Parses an address, and checks that it can be used.
+    ///
+    /// # Errors
+    /// It is invalid, or no configured provider can send to it.
+    pub fn check_new(
+        &self,
+        channel: Channel,
+        text: &str,
+        country_code: Option<u16>,
+    ) -> Result<ContactAddress, AddressError> {
+        let parsed = check_address(channel, text, country_code)?;
+        if channel.spec().canary == Some(&*parsed.address) {
+            return Ok(parsed);
+        }
+        let unusable = |why, cure: &str| Err(AddressError::new(text, "a usable address", why, cure));
+        if self.needs_country_code.contains(&channel) && parsed.country_code.is_none() {
+            // Guessing the country could page a stranger.
+            return unusable(
+                "the number has no country code, which Twilio requires",
+                "start it with + and the country code, as in +44 7700 900123",
+            );
+        }
+        if self.needs_country_code.contains(&channel)
+            && parsed.country_code == Some(1)
+            && parsed.address.len() != 10
+        {
+            return unusable("numbers that start with +1 have 10 more digits", "include the area code");
+        }
+        if channel == Channel::Ntfy && self.needs_ntfy_url && ntfy::is_topic(&parsed.address) {
+            return unusable(
+                "the topic has no server",
+                "use the full URL, such as https://ntfy.sh/TOPIC, or set `server` in [deliver.ntfy]",
+            );
+        }
+        let gateway = parsed.address.split(':').next().unwrap_or_default();
+        if channel == Channel::Gateway && !self.gateways.is_empty() && !self.gateways.contains(gateway) {
+            let names = self.gateways.iter().cloned().collect::<Vec<_>>().join(", ");
+            return unusable(
+                "that gateway is not configured",
+                &format!("use one of {names}, or add [deliver.gateway.NAME] to the server configuration"),
+            );
+        }
+        Ok(parsed)
+    }
+
+    /// A warning for someone who adds a contact method that cannot receive anything yet.
+    pub fn missing_provider_warning(&self, channel: Channel) -> Option<String> {
+        self.without_provider.contains(&channel).then(|| {
+            format!(
+                "no provider is configured for {0}, so {0} contact methods cannot be paged yet",
+                channel.name()
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_rejected_only_if_the_configured_providers_cannot_use_them() {
+        let rules = AddressRules {
+            needs_country_code: BTreeSet::from([Channel::Sms]),
+            needs_ntfy_url: true,
+            gateways: BTreeSet::from(["matrix".to_owned()]),
+            ..AddressRules::default()
+        };
+        for (channel, text, country_code, is_usable) in [
+            (Channel::Sms, "07700 900102", None, false),
+            (Channel::Sms, "491512345670", None, false),
+            (Channel::Sms, "491512345670", Some(0), false),
+            (Channel::Sms, "07700 900102", Some(44), true),
+            (Channel::Sms, "0049 151 2345670", None, true),
+            (Channel::Phone, "4711", None, true),
+            (Channel::Ntfy, "oncall", None, false),
+            (Channel::Ntfy, "https://ntfy.example.org/oncall", None, true),
+            (Channel::Gateway, "matirx:ann", None, false),
+            (Channel::Gateway, "matrix:ann", None, true),
+        ] {
+            assert_eq!(rules.check_new(channel, text, country_code).is_ok(), is_usable, "{text}");
+            assert!(AddressRules::default().check_new(channel, text, country_code).is_ok(), "{text}");
+        }
+    }
+}

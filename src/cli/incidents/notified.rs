@@ -1,0 +1,78 @@
+//! Reports who is notified after a change to an incident.
+//!
+//! The change has succeeded by then, so a lookup that fails only shortens the message. PagerDuty has no summaries.
+
+use pd_client::Client;
+use pd_client::names::shorten;
+use pd_wire::endpoints;
+use pd_wire::rest::incident::{Incident, IncidentStatus};
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::status_update::Subscriber;
+use pd_wire::rest::summary::IncidentSummary;
+
+use super::view;
+use crate::output::escape;
+use crate::session::Session;
+
+/// Maximum number of names in a message.
+pub(super) const NAMES_MAX: usize = 10;
+/// Each report takes a request, so a command on more incidents than this has none.
+pub(super) const REPORTS_MAX: usize = 20;
+
+pub(super) async fn summary(client: &Client, incident: &Incident) -> Option<IncidentSummary> {
+    let summary = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(&incident.head.id)).await.ok()?;
+    Some(summary.into_inner())
+}
+
+pub(super) async fn subscribers(client: &Client, incident: &Incident) -> Option<Vec<Subscriber>> {
+    let subscribers = client.all(&endpoints::LIST_SUBSCRIBERS.call_at(&incident.head.id)).await.ok()?;
+    Some(subscribers.into_iter().map(pd_client::Typed::into_inner).collect())
+}
+
+/// An indented line about the pages to an incident's assignees; empty if there are none.
+pub(super) async fn pages(session: &mut Session, client: &Client, incident: &Incident) -> String {
+    if incident.hold.is_some() {
+        return "  nobody is paged while the incident is held\n".to_owned();
+    }
+    if incident.status != IncidentStatus::Triggered {
+        return format!("  nobody is paged while the incident is {}\n", escape(incident.status.as_str()));
+    }
+    let Some(summary) = summary(client, incident).await else { return String::new() };
+    let is_assignee = |id: &str| incident.assignments.iter().any(|assignment| assignment.assignee.id == id);
+    let recipients = summary.page_recipients.only(is_assignee);
+    view::warn_unreachable(session, &recipients);
+    if recipients.is_empty() {
+        return String::new();
+    }
+    format!("  paging {}\n", escape(&recipients.describe(NAMES_MAX)))
+}
+
+/// An indented line about the subscribers and channels that learn of a resolution; empty if there are none.
+pub(super) async fn resolution(session: &mut Session, client: &Client, incident: &Incident) -> String {
+    let Some(IncidentSummary { mut audience, .. }) = summary(client, incident).await else {
+        return String::new();
+    };
+    // Subscribers of a service or team are notified only if they got a status update.
+    if incident.latest_status_update.is_none() && !audience.users.is_empty() {
+        let own = subscribers(client, incident).await.unwrap_or_default();
+        audience = audience.only(|id| own.iter().any(|subscriber| subscriber.subscriber_id == id));
+    }
+    let resolver = incident.last_status_change_by.as_ref().map(|user| user.id.as_str());
+    let audience = audience.only(|id| Some(id) != resolver);
+    view::warn_unreachable(session, &audience);
+    if audience.is_empty() {
+        return String::new();
+    }
+    let channels = audience.team_channels.iter().map(|name| format!("channel {name}"));
+    let users = audience.users.iter().map(|recipient| recipient.user.name().to_owned());
+    format!("  notifying {}\n", list(channels.chain(users)))
+}
+
+/// `ann, bob, and 3 more`, escaped.
+pub(super) fn list(names: impl IntoIterator<Item = String>) -> String {
+    escape(&shorten(names, NAMES_MAX, "more").join(", "))
+}
+
+pub(super) fn names<'a>(users: impl IntoIterator<Item = &'a Reference>) -> String {
+    list(users.into_iter().map(|user| user.name().to_owned()))
+}

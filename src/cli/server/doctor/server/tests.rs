@@ -1,0 +1,89 @@
+//! Tests of the server checks of `pd doctor`.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+use super::super::State;
+use super::*;
+use pd_wire::tolerant::read;
+use serde_json::json;
+
+fn states(findings: &[Finding]) -> Vec<(&str, State)> {
+    findings.iter().map(|finding| (finding.what, finding.state)).collect()
+}
+
+#[test]
+fn a_server_that_is_well_is_fine() {
+    let status = json!({"ready": true, "node": "a", "stages": [{"name": "incidents", "oldest_undone_seconds": 0.1}],
+        "stores": [{"name": "doors", "url": "sqlite:a.db"}], "load": {"pressure": "none"}});
+    assert_eq!(
+        states(&status_findings(&read(&status).unwrap())),
+        [("ready", State::Ok), ("work", State::Ok), ("store", State::Ok)]
+    );
+}
+
+#[test]
+fn everything_that_the_server_complains_of_is_told() {
+    let status = json!({"ready": false, "why_not": ["the disk is full"], "hints": ["the clock is off"],
+        "stages": [{"name": "notify", "oldest_undone_seconds": 61.0}, {"name": "incidents", "stopped": "because"}],
+        "stores": [{"name": "doors", "url": "c", "error": "gone"}, {"name": "archive", "url": "c", "margin": 0},
+            {"name": "notify", "url": "c", "margin": 1, "nodes": [{"address": "10.0.0.1", "up": false}]}],
+        "load": {"pressure": "busy"}, "jobs": [{"name": "purge", "failure": "x"}], "quarantine": {"total": 2}});
+    assert_eq!(
+        states(&status_findings(&read(&status).unwrap())),
+        [
+            ("ready", State::Fail),
+            ("work", State::Fail),
+            ("work", State::Fail),
+            ("store", State::Fail),
+            ("store", State::Fail),
+            ("store", State::Warn),
+            ("load", State::Warn),
+            ("job", State::Warn),
+            ("quarantine", State::Warn),
+            ("hint", State::Warn),
+        ]
+    );
+}
+
+#[test]
+fn a_provider_fails_if_it_is_the_last_of_its_channel() {
+    let provider =
+        |channel, name, problem: Option<&str>| json!({"channel": channel, "name": name, "problem": problem});
+    let status = json!({"providers": [provider("email", "smtp://mx:25", Some("denied")), provider("sms", "a", None),
+        provider("sms", "b", Some("no balance")), provider("phone", "a", Some("no balance"))]});
+    let found = providers(&read::<Status>(&status).unwrap().providers());
+    assert_eq!(states(&found), [("provider", State::Warn), ("provider", State::Fail)]);
+    assert_eq!(found[0].says, "b (sms): no balance");
+}
+
+#[test]
+fn gaps_fail_and_warnings_warn() {
+    let check = json!({"problems": 1, "warnings": 1, "more": 2,
+        "findings": [{"severity": "problem", "summary": "a gap"}, {"severity": "warning", "summary": "one mail only"}]});
+    let found = states(&policy_findings(&read(&check).unwrap()))
+        .into_iter()
+        .map(|(_, state)| state)
+        .collect::<Vec<_>>();
+    assert_eq!(found, [State::Fail, State::Warn, State::Warn]);
+    assert_eq!(states(&policy_findings(&Check::default())), [("reach", State::Ok)]);
+}
+
+#[test]
+fn a_clock_that_is_off_is_told_by_how_much() {
+    let at = |text: &str| Timestamp::parse(text).unwrap();
+    let (before, after) = (at("2026-11-27T20:00:00Z"), at("2026-11-27T20:00:01Z"));
+    for (now, state, says) in [
+        ("2026-11-27T20:00:00.600Z", State::Ok, "100 ms ahead"),
+        ("2026-11-27T20:00:10.500Z", State::Warn, "10 s ahead"),
+        ("2026-11-27T19:59:30.500Z", State::Warn, "30 s behind"),
+    ] {
+        let finding = clock(&read(&json!({"now": now})).unwrap(), before, after).unwrap();
+        assert!(finding.state == state && finding.says.contains(says), "{finding:?}");
+    }
+}
+
+#[test]
+fn a_database_risk_is_reported_once() {
+    let store = |name| json!({"name": name, "url": "postgres://db/pd", "risk": "no synchronous standby"});
+    let status = json!({"stores": [store("doors"), store("incidents"), store("notify"), store("archive")]});
+    assert_eq!(states(&status_findings(&read(&status).unwrap())), [("store", State::Fail)]);
+}

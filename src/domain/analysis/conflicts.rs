@@ -1,0 +1,119 @@
+//! Conflicts in a schedule's shifts. Changes to shifts and `pd check` share this check.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::reachability::reachability;
+use crate::id::{PolicyId, ScheduleId, UserId};
+use crate::incidents::state::State;
+use crate::schedule::absence::merge_spans;
+use crate::schedule::{OnCallSource, Schedule, Shift, Span, clip, gaps};
+use crate::user::{Channel, Urgency};
+
+/// Maximum cost of rendering another level's schedule for one range, in the units of [`Schedule::cost`].
+const COST_MAX: u64 = 100_000;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Conflict {
+    /// Nobody is on call.
+    Gap,
+    /// The user has an override during their time off.
+    TimeOff(UserId),
+    /// The user is their own backup: another level of the policy has only them on call, through `other`.
+    TwoLevels { user: UserId, policy: PolicyId, other: ScheduleId },
+    /// No provider can deliver a high-urgency page to the user.
+    Unreachable(UserId),
+}
+
+/// Each conflict within `ranges`, with the times at which it applies.
+pub fn conflicts(
+    state: &State,
+    schedule: &Schedule,
+    ranges: &[Span],
+    channels: &BTreeSet<Channel>,
+) -> BTreeMap<Conflict, Vec<Span>> {
+    let (resolved, others) = (state.resolve_schedule(schedule), state.schedules_on_other_levels(schedule.id));
+    let mut found: BTreeMap<Conflict, Vec<Span>> = BTreeMap::new();
+    let mut add = |conflict, span| found.entry(conflict).or_default().push(span);
+    for &range in ranges {
+        let shifts = resolved.shifts(range);
+        for gap in gaps(&shifts, range) {
+            add(Conflict::Gap, gap);
+        }
+        for Shift { span, on_call } in &shifts {
+            let Some(user) = state.users.get(&on_call.user) else { continue };
+            if !reachability(user, Urgency::High, channels).is_reachable() {
+                add(Conflict::Unreachable(user.id), *span);
+            }
+            // A layer keeps a user on time off only if all of its users are off, which is a finding of its own.
+            if !matches!(on_call.by, OnCallSource::Layer(_)) {
+                for overlap in state.absences.of(user.id).iter().filter_map(|absence| clip(*absence, *span)) {
+                    add(Conflict::TimeOff(user.id), overlap);
+                }
+            }
+        }
+        for &(policy, other) in
+            others.iter().filter(|(_, other)| state.render_cost(*other, range) <= COST_MAX)
+        {
+            let Some(resolved) = state.resolve_schedule_by_id(other) else { continue };
+            for (user, overlap) in shared_shifts(&shifts, &resolved.shifts(range)) {
+                add(Conflict::TwoLevels { user, policy, other }, overlap);
+            }
+        }
+    }
+    found.into_iter().map(|(conflict, spans)| (conflict, merge_spans(spans))).collect()
+}
+
+/// When the same user is on call in both. Both lists must be in order.
+fn shared_shifts(mut first: &[Shift], mut second: &[Shift]) -> Vec<(UserId, Span)> {
+    let mut shared = Vec::new();
+    while let ([one, first_rest @ ..], [other, second_rest @ ..]) = (first, second) {
+        if one.on_call.user == other.on_call.user {
+            shared.extend(clip(one.span, other.span).map(|overlap| (one.on_call.user, overlap)));
+        }
+        if one.span.end <= other.span.end {
+            first = first_rest;
+        } else {
+            second = second_rest;
+        }
+    }
+    shared
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::incidents::tests::script::run;
+    use crate::incidents::tests::world::hours;
+
+    /// The conflicts of `ops` in the first day.
+    fn found(story: &str) -> Vec<(String, Vec<Span>)> {
+        let world = run(&format!("schedule ops ann,bob 12h; schedule backup bob,ann 12h; {story}")).0;
+        let schedule = &world.state.schedules[&world.schedule_id("ops")];
+        let channels = world.state.users.values().flat_map(|user| &user.contact_methods);
+        let channels = channels.map(|method| method.channel).collect();
+        let describe = |conflict| match conflict {
+            Conflict::Gap => "gap".to_owned(),
+            Conflict::TimeOff(user) => format!("{} is off", world.name(user)),
+            Conflict::TwoLevels { user, .. } => format!("{} twice", world.name(user)),
+            Conflict::Unreachable(user) => format!("{} unreachable", world.name(user)),
+        };
+        let all = conflicts(&world.state, schedule, &[hours(0, 24)], &channels);
+        all.into_iter().map(|(conflict, spans)| (describe(conflict), spans)).collect()
+    }
+
+    #[test]
+    fn each_conflict_is_found_with_its_times() {
+        let two_levels = "policy @ops 10m / @backup 10m";
+        for (story, expected) in [
+            (two_levels.to_owned(), None),
+            (format!("{two_levels}; override ops bob 2h 5h"), Some(("bob twice", hours(2, 5)))),
+            (format!("{two_levels}; away ann 3h 4h"), Some(("bob twice", hours(3, 4)))),
+            ("policy @ops 10m / @backup,cid 10m; override ops bob 2h 5h".to_owned(), None),
+            ("away cid 4h 9h; override ops cid 2h 5h".to_owned(), Some(("cid is off", hours(4, 5)))),
+            ("silent bob".to_owned(), Some(("bob unreachable", hours(12, 24)))),
+        ] {
+            let expected = Vec::from_iter(expected.map(|(conflict, span)| (conflict.to_owned(), vec![span])));
+            assert_eq!(found(&story), expected, "{story}");
+        }
+    }
+}

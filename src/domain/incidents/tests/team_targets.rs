@@ -1,0 +1,98 @@
+//! Teams as the targets of escalation levels.
+
+use std::time::Duration;
+
+use super::policy_edits::paged;
+use super::script::run;
+use super::world::{World, new_user};
+use crate::command::{Operation, UserChange};
+use crate::event::EventAction;
+use crate::id::UserId;
+use crate::offboarding::{Duty, duties};
+use crate::team::{Member, TeamChange, TeamRole};
+use crate::user::Role;
+
+/// The limit of the stores.
+const ENTRY_BYTES_MAX: usize = 1 << 20;
+
+#[test]
+fn a_level_pages_the_members_that_the_team_has_at_that_time() {
+    let two_levels = "team ops ann,bob; policy ann 10m / +ops 10m";
+    for (story, expected) in [
+        (format!("{two_levels}; 0m trigger db"), "ann ann bob"),
+        (format!("{two_levels}; 0m trigger db; 5m set team ops bob,cid"), "ann bob cid"),
+        (format!("{two_levels}; away bob 0m 1h; 0m trigger db"), "ann ann"),
+        ("team ops ann,~bob,cid; policy +ops 10m; 0m trigger db".to_owned(), "ann cid"),
+        (
+            "team ops ann,bob; team db bob,cid; policy +ops,+db,ann 10m; 0m trigger db".to_owned(),
+            "bob cid ann",
+        ),
+        ("team ops; policy +ops 10h / cid 10m; 0m trigger db; 1m cid ack 1".to_owned(), "cid"),
+        (
+            "team ops ann,bob; policy rr:+ops,bob 10m; 0m trigger a; 1m trigger b; 2m trigger c".to_owned(),
+            "ann bob ann",
+        ),
+    ] {
+        assert_eq!(paged(&story).join(" "), expected, "{story}");
+    }
+}
+
+#[test]
+fn a_member_who_cannot_acknowledge_is_not_paged() {
+    let mut world = run("team ops ann,bob").0;
+    let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
+    world.accepts(None, Operation::UpdateUser { id: world.user("ann"), change });
+    assert_eq!(Vec::from_iter(world.state.team_responders(world.team_id("ops"))), [world.user("bob")]);
+}
+
+#[test]
+fn a_targeted_team_cannot_be_deleted_and_its_last_responder_needs_a_successor() {
+    let mut world = run("team ops ann,bob; policy +ops 10m").0;
+    let [ann, bob, cid] = ["ann", "bob", "cid"].map(|name| world.user(name));
+    world.rejects(
+        None,
+        Operation::DeleteTeam { id: world.team_id("ops") },
+        "escalation policy `two` pages it",
+    );
+    world.accepts(None, Operation::Offboard { user: ann, successors: Vec::new() });
+
+    let [duty @ Duty::Level(..)] = duties(&world.state, bob, world.now)[..] else {
+        panic!("expected one level")
+    };
+    world.rejects(
+        None,
+        Operation::Offboard { user: bob, successors: vec![(duty, None)] },
+        "specify a successor",
+    );
+    world.accepts(None, Operation::Offboard { user: bob, successors: vec![(duty, Some(cid))] });
+    assert_eq!(world.state.standing_levels(cid).count(), 1);
+}
+
+fn join(world: &mut World, number: usize) -> Operation {
+    let user =
+        UserId::from(world.create(Operation::CreateUser(Box::new(new_user(&format!("user{number}"))))));
+    let change =
+        TeamChange { join: Some(Member { user, role: TeamRole::Responder }), ..TeamChange::default() };
+    Operation::UpdateTeam { id: world.team_id("ops"), change: Box::new(change) }
+}
+
+#[test]
+fn many_incidents_that_escalate_to_the_largest_team_fit_into_journal_entries() {
+    let mut world = run("team ops; policy ann 10m / +ops 10h").0;
+    for number in 0..100 {
+        let operation = join(&mut world, number);
+        world.accepts(None, operation);
+    }
+    let operation = join(&mut world, 100);
+    world.rejects(None, operation, "would page 101 people at once (maximum 100)");
+
+    let events = (0..50).map(|key| world.event(EventAction::Trigger, &key.to_string(), 1, Duration::ZERO));
+    let events = Vec::from_iter(events);
+    world.decide(&events);
+    world.now = world.now.plus(Duration::from_mins(10));
+    while world.state.next_due().is_some_and(|due| due <= world.now) {
+        let size = serde_json::to_vec(&world.decide(&[])).unwrap().len();
+        assert!(size < ENTRY_BYTES_MAX / 2, "{size} bytes");
+    }
+    assert!(world.state.incidents.values().all(|incident| incident.assignments.len() == 100));
+}

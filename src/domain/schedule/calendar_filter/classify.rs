@@ -1,0 +1,187 @@
+//! Decides whether an event is time off.
+
+use super::title::{Title, possible_names, words};
+use super::vocabulary::{self, Phrases};
+use super::{
+    CalendarEvent, CalendarFilter, EventLength, EventMode, EventStatus, FeedContent, IgnoreReason, ShowAs,
+    TimeOffKind,
+};
+
+/// The titles in feeds that publish only availability.
+const AVAILABILITY: Phrases = &["busy", "free", "frei", "tentative", "private appointment"];
+/// The titles of working locations.
+const LOCATIONS: Phrases = &["home", "office"];
+/// Google has no property for out-of-office events, but has given them this description.
+const GOOGLE_OUT_OF_OFFICE: &str = "This is an out-of-office event";
+
+pub(super) struct Classifier<'a> {
+    filter: &'a CalendarFilter,
+    is_holiday_feed: bool,
+    /// Whether this is someone's everyday calendar, where only marked events are time off.
+    pub(super) is_personal: bool,
+    pub(super) has_appointments: bool,
+}
+
+impl<'a> Classifier<'a> {
+    pub(super) fn new(feed: &FeedContent, titles: &[Title], filter: &'a CalendarFilter) -> Self {
+        let is_holiday_feed = vocabulary::contains(&words(&feed.publisher), vocabulary::HOLIDAY);
+        let mut appointments = 0;
+        let mut has_clear_sign = false;
+        for (event, title) in feed.events.iter().zip(titles) {
+            has_clear_sign |= is_out_of_office(event);
+            if event.length == EventLength::Hours && !is_leave(event, title) && !title.has_amount() {
+                appointments += 1;
+                has_clear_sign |= is_booked(event);
+            }
+        }
+        // A few half days do not turn a list of holidays into a personal calendar.
+        let is_mostly_appointments = appointments >= 2 && appointments * 2 >= feed.events.len();
+        let is_personal = !is_holiday_feed && (has_clear_sign || is_mostly_appointments);
+        Self { filter, is_holiday_feed, is_personal, has_appointments: appointments > 0 }
+    }
+
+    pub(super) fn classify(&self, event: &CalendarEvent, title: &Title) -> Result<TimeOffKind, IgnoreReason> {
+        let filter = self.filter;
+        if event.status == EventStatus::Canceled {
+            return Err(IgnoreReason::Canceled);
+        }
+        if matches_any(event, &filter.exclude) {
+            return Err(IgnoreReason::Excluded);
+        }
+        if event.status == EventStatus::Tentative && filter.events == EventMode::Auto {
+            return Err(IgnoreReason::Tentative);
+        }
+        if matches_any(event, &filter.include) || matches_any(event, &filter.only) {
+            return Ok(label(event, title).unwrap_or(TimeOffKind::Included));
+        }
+        if !filter.only.is_empty() {
+            return Err(IgnoreReason::NotIncluded);
+        }
+        match (event.show_as, filter.events) {
+            (ShowAs::WorkingElsewhere, _) => Err(IgnoreReason::WorkingElsewhere),
+            (ShowAs::Free, _) => Err(IgnoreReason::Free),
+            (_, EventMode::All) => Ok(label(event, title).unwrap_or(TimeOffKind::Unfiltered)),
+            (_, EventMode::Auto) => self.recognize(event, title),
+        }
+    }
+
+    fn recognize(&self, event: &CalendarEvent, title: &Title) -> Result<TimeOffKind, IgnoreReason> {
+        if title.has(vocabulary::REFUSED) {
+            return Err(IgnoreReason::Canceled);
+        }
+        if title.has(vocabulary::UNAPPROVED) && !title.has(&["approved"]) && !title.is_one_of(AVAILABILITY) {
+            return Err(IgnoreReason::Tentative);
+        }
+        if event.title.trim_end().ends_with('?') {
+            return Err(IgnoreReason::Tentative);
+        }
+        if vocabulary::starts_with(&title.words, vocabulary::COVERING).is_some() {
+            return Err(IgnoreReason::Meeting);
+        }
+        if is_observance(event) {
+            return Err(IgnoreReason::Observance);
+        }
+        if is_regional_holiday(event, title) {
+            return Err(IgnoreReason::RegionalHoliday);
+        }
+        let is_at_location =
+            title.is_one_of(LOCATIONS) || (title.has_segment(LOCATIONS) && !is_leave(event, title));
+        if title.has(vocabulary::REMOTE_WORK) || is_at_location {
+            return Err(IgnoreReason::WorkingElsewhere);
+        }
+        let is_short = event.length == EventLength::Hours;
+        let label = label(event, title);
+        match label {
+            Some(kind) if is_out_of_office(event) => return Ok(kind),
+            Some(TimeOffKind::PublicHoliday) if !is_short => return Ok(TimeOffKind::PublicHoliday),
+            _ => {}
+        }
+        if title.has(vocabulary::WORK) || title.is_one_of(AVAILABILITY) || (is_short && is_booked(event)) {
+            return Err(IgnoreReason::Meeting);
+        }
+        if title.has(vocabulary::CELEBRATION)
+            && label != Some(TimeOffKind::Leave)
+            && !self.is_official_celebration(title)
+        {
+            return Err(IgnoreReason::Celebration);
+        }
+        match label {
+            Some(TimeOffKind::Holiday) if is_short && self.is_personal => Err(IgnoreReason::Meeting),
+            Some(kind) => Ok(kind),
+            None if is_short && !self.is_holiday_feed && !title.has_amount() => Err(IgnoreReason::Meeting),
+            None if self.is_personal => Err(IgnoreReason::NotMarked),
+            None => Ok(TimeOffKind::Unlabeled),
+        }
+    }
+
+    fn is_official_celebration(&self, title: &Title) -> bool {
+        self.is_holiday_feed || title.has(vocabulary::OFFICIAL_CELEBRATION)
+    }
+}
+
+/// The kind of time off that the event itself claims to be.
+fn label(event: &CalendarEvent, title: &Title) -> Option<TimeOffKind> {
+    let categories = words(&event.categories);
+    let has = |phrases| title.has(phrases) || vocabulary::contains(&categories, phrases);
+    let is_described_as_holiday =
+        vocabulary::starts_with(&words(first_line(event)), vocabulary::PUBLIC_HOLIDAY).is_some();
+    if has(vocabulary::PUBLIC_HOLIDAY) || is_described_as_holiday {
+        Some(TimeOffKind::PublicHoliday)
+    } else if is_leave(event, title) || has(vocabulary::LEAVE) {
+        Some(TimeOffKind::Leave)
+    } else if is_out_of_office(event) {
+        Some(TimeOffKind::OutOfOffice)
+    } else {
+        has(vocabulary::HOLIDAY).then_some(TimeOffKind::Holiday)
+    }
+}
+
+fn is_leave(event: &CalendarEvent, title: &Title) -> bool {
+    title.has(vocabulary::LEAVE)
+        || title.is_one_of(vocabulary::LEAVE_IF_ALL_DAY)
+        || (event.length == EventLength::Days && title.has(vocabulary::LEAVE_IF_ALL_DAY))
+}
+
+pub(super) fn is_out_of_office(event: &CalendarEvent) -> bool {
+    event.show_as == ShowAs::OutOfOffice || event.description.starts_with(GOOGLE_OUT_OF_OFFICE)
+}
+
+fn is_booked(event: &CalendarEvent) -> bool {
+    event.show_as == ShowAs::Busy || event.attendees.len() > 1
+}
+
+fn first_line(event: &CalendarEvent) -> &str {
+    event.description.lines().next().unwrap_or_default().trim()
+}
+
+/// Google translates the word "Observance", but in every language the next line gives the menu path for hiding them.
+fn is_observance(event: &CalendarEvent) -> bool {
+    let mut rest = event.description.lines().skip(1);
+    let has_menu_path = rest.any(|line| line.contains("Google") && line.contains(" > "));
+    has_menu_path || first_line(event).eq_ignore_ascii_case("observance")
+}
+
+/// Google describes these as `Public holiday in Scotland`, and Personio names the location in the type prefix.
+fn is_regional_holiday(event: &CalendarEvent, title: &Title) -> bool {
+    let prefix = title.segments.first().filter(|_| title.has_type_prefix);
+    let has_location = prefix.is_some_and(|prefix| {
+        vocabulary::contains(prefix, vocabulary::PUBLIC_HOLIDAY) && !possible_names(prefix).is_empty()
+    });
+    has_location
+        || vocabulary::starts_with(&words(first_line(event)), &["public holiday in", "feiertag in"]).is_some()
+}
+
+/// Whether a term occurs at the start of a word in the title, the categories or the first line of the description.
+fn matches_any(event: &CalendarEvent, terms: &[String]) -> bool {
+    if terms.is_empty() {
+        return false;
+    }
+    let text = [&*event.title, &event.categories, first_line(event)].join("\n");
+    let normalized = format!(" {}", words(&text).join(" "));
+    terms.iter().any(|term| {
+        let wanted = words(term).join(" ");
+        // Emoji are not words, and some scripts do not separate words.
+        (!term.is_ascii() && text.contains(term))
+            || (!wanted.is_empty() && normalized.contains(&format!(" {wanted}")))
+    })
+}

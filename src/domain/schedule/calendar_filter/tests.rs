@@ -1,0 +1,229 @@
+//! Titles and properties in the forms that HR tools, Outlook and Google publish.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use super::*;
+
+const PEOPLE: [(&str, &str); 7] = [
+    ("Ann Lee", "ann@example.org"),
+    ("Bob O'Brien", "bob@example.org"),
+    ("José Núñez", "jose@example.org"),
+    ("Sam Hill", "sam.hill@example.org"),
+    ("Sam Park", "sam.park@example.org"),
+    ("May", "may@example.org"),
+    ("cleo", "cleo.fox@example.org"),
+];
+const EVERYONE: &[usize] = &[0, 1, 2, 3, 4, 5, 6];
+const ANN: &[usize] = &[0];
+
+fn id(index: usize) -> UserId {
+    format!("PUSER0{index}").parse().unwrap()
+}
+
+fn day(title: &str) -> CalendarEvent {
+    CalendarEvent { title: title.to_owned(), length: EventLength::Days, ..CalendarEvent::default() }
+}
+
+fn hour(title: &str) -> CalendarEvent {
+    CalendarEvent { length: EventLength::Hours, ..day(title) }
+}
+
+fn shown(show_as: ShowAs, event: CalendarEvent) -> CalendarEvent {
+    CalendarEvent { show_as, ..event }
+}
+
+fn described(title: &str, description: &str) -> CalendarEvent {
+    CalendarEvent { description: description.to_owned(), ..day(title) }
+}
+
+fn invited(title: &str, organizer: &str, attendees: &[&str]) -> CalendarEvent {
+    let email = |name: &str| format!("{name}@example.org");
+    let attendees = attendees.iter().map(|name| email(name)).collect();
+    CalendarEvent { organizer: Some(email(organizer)), attendees, ..day(title) }
+}
+
+/// Decides the events as one feed, and compares each with who should be off or why it should be ignored.
+#[track_caller]
+fn check(filter: &CalendarFilter, users: &[usize], cases: &[(CalendarEvent, &str)]) {
+    let mut directory = Directory::default();
+    for (index, (name, email)) in PEOPLE.iter().enumerate() {
+        directory.add(id(index), name, email);
+    }
+    let events = cases.iter().map(|(event, _)| event.clone()).collect();
+    let users: Vec<UserId> = users.iter().copied().map(id).collect();
+    let decisions = decide(&FeedContent { publisher: String::new(), events }, filter, &directory, &users);
+    let names = |users: &[UserId]| {
+        let named = (0..PEOPLE.len()).filter(|index| users.contains(&id(*index)));
+        named.map(|index| PEOPLE[index].0).collect::<Vec<_>>().join(", ")
+    };
+    let mut wrong = Vec::new();
+    for ((event, expected), decision) in cases.iter().zip(decisions.events) {
+        let actual = match decision {
+            Decision::Everyone(_) => "everyone".to_owned(),
+            Decision::Users(_, users) => names(&users),
+            Decision::Ignored(IgnoreReason::UnknownName(name)) => format!("unknown {name}"),
+            Decision::Ignored(IgnoreReason::AmbiguousName(_, users)) => format!("one of {}", names(&users)),
+            Decision::Ignored(IgnoreReason::OtherUsers(users)) => format!("unlisted {}", names(&users)),
+            Decision::Ignored(reason) => format!("{reason:?}"),
+        };
+        if actual != *expected {
+            wrong.push(format!("{}: {actual}, expected {expected}", event.title));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+fn auto() -> CalendarFilter {
+    CalendarFilter::default()
+}
+
+#[test]
+fn a_company_feed_applies_each_event_to_the_person_it_names() {
+    let cases = [
+        (day("Ann Lee (Time off - 3 days)"), "Ann Lee"),
+        (hour("Ann Lee (Doctor - 4 hours)"), "Ann Lee"),
+        (day("Bob O’Brien (Vacation - 0.5 days)"), "Bob O'Brien"),
+        (day("Ann Lee (Work From Home - 1 day)"), "WorkingElsewhere"),
+        (day("Ann Lee (Birthday Leave - 1 day)"), "Ann Lee"),
+        (day("Ann Lee - Birthday"), "Celebration"),
+        (day("Company Holiday - Thanksgiving"), "everyone"),
+        (day("[Paid vacation] Jose Nunez"), "José Núñez"),
+        (day("[Sick days] Cleo Fox ½ first day"), "cleo"),
+        (day("[Overtime Compensation] Ann Lee"), "Ann Lee"),
+        (day("[Home office] Ann Lee"), "WorkingElsewhere"),
+        (day("[Probation period end] Ann Lee"), "Meeting"),
+        (day("[Public holiday Germany] Unity Day"), "RegionalHoliday"),
+        (day("Vacation: Lee, Ann"), "Ann Lee"),
+        (day("Ann's vacation"), "Ann Lee"),
+        (day("Ann & Bob OOO"), "Ann Lee, Bob O'Brien"),
+        (day("Ann OOO (Bob covers)"), "Ann Lee"),
+        (day("Ann on vacation with Bob"), "Ann Lee"),
+        (day("Ann Lee"), "Ann Lee"),
+        (day("Sam OOO"), "one of Sam Hill, Sam Park"),
+        (day("Zed Stone (Vacation - 2 days)"), "unknown Zed Stone"),
+        (day("Mary Ann Lee (Vacation - 2 days)"), "unknown Mary Ann Lee"),
+        (day("Ann Stone - Vacation"), "unknown Ann Stone"),
+        (day("Vacation"), "NoName"),
+    ];
+    check(&auto(), EVERYONE, &cases);
+}
+
+#[test]
+fn a_company_feed_for_one_user_ignores_everyone_else() {
+    let cases = [
+        (day("Ann Lee (Vacation - 3 days)"), "Ann Lee"),
+        (day("Bob O'Brien (Vacation - 3 days)"), "unlisted Bob O'Brien"),
+        (day("[Vacation] Zed Stone"), "unknown Zed Stone"),
+        (day("Zed Stone"), "unknown Zed Stone"),
+    ];
+    check(&auto(), ANN, &cases);
+    check(&auto(), ANN, &[(day("Zed Stone (Vacation - 2 days)"), "unknown Zed Stone")]);
+    let team = [("Ann Lee", "Ann Lee"), ("Zed Stone", "unknown Zed Stone")];
+    check(&auto(), ANN, &team.map(|(title, expected)| (shown(ShowAs::OutOfOffice, day(title)), expected)));
+    check(&auto(), EVERYONE, &[(day("Zed Stone: Vacation"), "unknown Zed Stone")]);
+}
+
+#[test]
+fn requests_and_work_in_a_leave_calendar_are_not_time_off() {
+    let cases = [
+        (day("Ann Lee (Vacation - 3 days)"), "Ann Lee"),
+        (day("Ann Lee - Vacation request (approved)"), "Ann Lee"),
+        (day("Ann Lee - Vacation (denied)"), "Canceled"),
+        (day("Ann Lee: Urlaub (abgelehnt)"), "Canceled"),
+        (day("Ann Lee - Vacation (pending)"), "Tentative"),
+        (day("Ann vacation?"), "Tentative"),
+        (day("Ann frei"), "Ann Lee"),
+        (day("Ann – Skiurlaub"), "Ann Lee"),
+        (day("Ann Lee Rufbereitschaft"), "Meeting"),
+        (day("Ann Lee back from vacation"), "Meeting"),
+        (day("Covering for Ann Lee's vacation"), "Meeting"),
+        (day("Ann Lee (Office)"), "WorkingElsewhere"),
+        (day("Ann Lee: Customer visit"), "NotMarked"),
+    ];
+    check(&auto(), EVERYONE, &cases);
+    check(&auto(), ANN, &[(invited("Vacation", "zed", &["ann", "bob"]), "unknown zed@example.org")]);
+}
+
+#[test]
+fn email_addresses_identify_the_absent_person() {
+    let cases = [
+        (invited("Vacation", "hr", &["BOB"]), "Bob O'Brien"),
+        (invited("Vacation", "ann", &["bob", "jose"]), "Ann Lee"),
+        (invited("Sam OOO", "sam.park", &[]), "Sam Park"),
+        (invited("Annie Lee (Vacation)", "hr", &["ann"]), "Ann Lee"),
+        (invited("Zed Stone (Vacation)", "ann", &[]), "unknown Zed Stone"),
+        (invited("Vacation", "ann", &["bob"]), "one of Ann Lee, Bob O'Brien"),
+        (invited("Vacation", "hr", &["zed"]), "unknown zed@example.org"),
+    ];
+    check(&auto(), EVERYONE, &cases);
+}
+
+#[test]
+fn only_out_of_office_counts_in_a_personal_calendar() {
+    let tentative = CalendarEvent { status: EventStatus::Tentative, ..day("Vacation") };
+    let canceled = CalendarEvent { status: EventStatus::Canceled, ..day("Vacation") };
+    let cases = [
+        (shown(ShowAs::Busy, hour("Busy")), "Meeting"),
+        (shown(ShowAs::Busy, day("Busy")), "Meeting"),
+        (shown(ShowAs::Busy, hour("Vacation policy")), "Meeting"),
+        (shown(ShowAs::Busy, day("Release freeze")), "NotMarked"),
+        (shown(ShowAs::OutOfOffice, hour("Away")), "Ann Lee"),
+        (shown(ShowAs::OutOfOffice, day("New York")), "Ann Lee"),
+        (shown(ShowAs::OutOfOffice, day("WFH")), "WorkingElsewhere"),
+        (shown(ShowAs::WorkingElsewhere, day("Lisbon")), "WorkingElsewhere"),
+        (shown(ShowAs::Free, day("Vacation")), "Free"),
+        (described("Dentist", "This is an out-of-office event, which can only be edited"), "Ann Lee"),
+        (hour("Out of office"), "Ann Lee"),
+        (day("Summer vacation in Spain"), "Ann Lee"),
+        (day("Zed OOO"), "unknown Zed"),
+        (day("Bob OOO"), "unlisted Bob O'Brien"),
+        (hour("Leave for the airport"), "Meeting"),
+        (hour("Holiday lunch"), "Meeting"),
+        (day("Project kick-off"), "Meeting"),
+        (day("Home"), "WorkingElsewhere"),
+        (tentative, "Tentative"),
+        (canceled, "Canceled"),
+    ];
+    check(&auto(), ANN, &cases);
+}
+
+#[test]
+fn public_holidays_apply_to_everyone_even_if_they_resemble_a_name() {
+    let observance = "Observance\nTo hide observances, go to Google Calendar Settings > Holidays in Examplia";
+    let cases = [
+        (day("May Day"), "everyone"),
+        (day("Early May Bank Holiday"), "everyone"),
+        (day("Labor Day (May)"), "everyone"),
+        (day("[US] Independence Day"), "everyone"),
+        (day("King's Birthday"), "everyone"),
+        (invited("Founders Day", "ann", &[]), "everyone"),
+        (described("Guru Nanak's Birthday", "Public holiday"), "everyone"),
+        (described("Valentine's Day", observance), "Observance"),
+        (described("Muttertag", "Gedenktag\nAusblenden: Google Kalender > Feiertage"), "Observance"),
+        (described("St Andrew's Day", "Public holiday in Scotland"), "RegionalHoliday"),
+    ];
+    check(&auto(), EVERYONE, &cases);
+}
+
+#[test]
+fn filters_override_the_automatic_decisions() {
+    let terms = |term: &str| vec![term.to_owned()];
+    let filter = CalendarFilter {
+        include: terms("scotland"),
+        exclude: terms("SICK"),
+        aliases: BTreeMap::from([("sam".to_owned(), id(4)), ("Annie Lee".to_owned(), id(0))]),
+        ..auto()
+    };
+    let cases = [
+        (described("St Andrew's Day", "Public holiday in Scotland"), "everyone"),
+        (day("[Sick days] Ann Lee"), "Excluded"),
+        (day("Sam OOO"), "Sam Park"),
+        (day("Annie Lee (Vacation - 1 day)"), "Ann Lee"),
+    ];
+    check(&filter, EVERYONE, &cases);
+    let only = CalendarFilter { only: terms("🌴"), ..auto() };
+    check(&only, ANN, &[(hour("🌴"), "everyone"), (day("Vacation"), "NotIncluded")]);
+    let cases = [(hour("Standup"), "everyone"), (day("Ann Lee (Vacation - 1 day)"), "everyone")];
+    check(&CalendarFilter::unfiltered(), EVERYONE, &cases);
+    let named = CalendarFilter { people: PeopleMode::Named, ..auto() };
+    check(&named, ANN, &[(day("Vacation"), "NoName")]);
+}

@@ -1,0 +1,145 @@
+//! Splits an event title into words, and finds the parts that may be a person's name.
+//!
+//! BambooHR writes `Ann Lee (Vacation - 3 days)`, Personio writes `[Vacation] Ann Lee`, and people write `Ann OOO` or
+//! `Vacation: Lee, Ann`.
+
+use super::vocabulary::{self, Phrases};
+
+/// Words that are never part of a name.
+const NOT_NAMES: [Phrases; 6] = [
+    vocabulary::LEAVE,
+    vocabulary::PUBLIC_HOLIDAY,
+    vocabulary::LEAVE_IF_ALL_DAY,
+    vocabulary::HOLIDAY,
+    vocabulary::FILLER,
+    vocabulary::CONJUNCTIONS,
+];
+
+#[derive(Debug)]
+pub(super) struct Title {
+    /// The parts between brackets, colons and dashes.
+    pub(super) segments: Vec<Vec<Word>>,
+    /// All words, normalized.
+    pub(super) words: Vec<String>,
+    /// Whether it starts with a type in square brackets.
+    pub(super) has_type_prefix: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Word {
+    typed: String,
+    normalized: String,
+}
+
+impl AsRef<str> for Word {
+    fn as_ref(&self) -> &str {
+        &self.normalized
+    }
+}
+
+impl Title {
+    pub(super) fn parse(text: &str) -> Self {
+        let separated = text.replace(" - ", "|").replace('&', " & ");
+        let segments = separated.split(['(', ')', '[', ']', ':', '|', ';', '–', '—', '½']).map(split_words);
+        Self {
+            segments: segments.filter(|segment| !segment.is_empty()).collect(),
+            words: words(text),
+            has_type_prefix: text.trim_start().starts_with('['),
+        }
+    }
+
+    pub(super) fn has(&self, phrases: Phrases) -> bool {
+        vocabulary::contains(&self.words, phrases)
+    }
+
+    pub(super) fn is_one_of(&self, phrases: Phrases) -> bool {
+        vocabulary::starts_with(&self.words, phrases) == Some(self.words.len())
+    }
+
+    pub(super) fn has_segment(&self, phrases: Phrases) -> bool {
+        self.segments.iter().any(|segment| vocabulary::starts_with(segment, phrases) == Some(segment.len()))
+    }
+
+    /// Whether it ends with an amount of leave, such as `3 days`.
+    pub(super) fn has_amount(&self) -> bool {
+        let [.., number, unit] = &self.words[..] else { return false };
+        self.segments.len() > 1 && is_number(number) && ["day", "days", "hour", "hours"].contains(&&**unit)
+    }
+}
+
+/// What remains of a segment without the words about time off: the possible names.
+pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
+    let mut names = Vec::new();
+    let mut start = 0;
+    let mut position = 0;
+    while let Some(word) = segment.get(position) {
+        let rest = &segment[position..];
+        let phrase = NOT_NAMES.iter().find_map(|phrases| vocabulary::starts_with(rest, phrases));
+        if let Some(length) = phrase.or(is_number(&word.normalized).then_some(1)) {
+            names.push(&segment[start..position]);
+            position += length;
+            start = position;
+        } else if vocabulary::starts_with(rest, vocabulary::PREPOSITIONS).is_some() {
+            break;
+        } else {
+            position += 1;
+        }
+    }
+    names.push(&segment[start..position]);
+    names.retain(|name| !name.is_empty());
+    names
+}
+
+/// Whether these words look like a first and a last name.
+pub(super) fn is_full_name(name: &[Word]) -> bool {
+    let is_capitalized = |word: &Word| word.typed.starts_with(char::is_uppercase);
+    let [first, .., last] = name else { return false };
+    name.len() <= 5 && is_capitalized(first) && is_capitalized(last)
+}
+
+pub(super) fn as_typed(name: &[Word]) -> String {
+    name.iter().map(|word| word.typed.as_str()).collect::<Vec<_>>().join(" ")
+}
+
+/// The words of a text, in lowercase and without accents, apostrophes or a possessive `'s`.
+pub(super) fn words(text: &str) -> Vec<String> {
+    split_words(text).into_iter().map(|word| word.normalized).collect()
+}
+
+fn is_number(word: &str) -> bool {
+    word.starts_with(|first: char| first.is_ascii_digit())
+}
+
+fn split_words(text: &str) -> Vec<Word> {
+    let is_in_word = |c: char| c.is_alphanumeric() || is_combining_mark(c) || "'’&+".contains(c);
+    let words = text.split(|c| !is_in_word(c)).map(|word| {
+        let typed = word.strip_suffix("'s").or(word.strip_suffix("’s")).unwrap_or(word);
+        let letters = typed.chars().flat_map(char::to_lowercase);
+        let letters = letters.filter(|c| !is_combining_mark(*c) && !"'’".contains(*c));
+        Word { typed: typed.to_owned(), normalized: letters.map(without_accent).collect() }
+    });
+    words.filter(|word| !word.normalized.is_empty()).collect()
+}
+
+fn is_combining_mark(c: char) -> bool {
+    ('\u{300}'..='\u{36f}').contains(&c)
+}
+
+fn without_accent(letter: char) -> char {
+    match letter {
+        'à'..='å' | 'ā' | 'ă' | 'ą' => 'a',
+        'ç' | 'ć' | 'č' => 'c',
+        'è'..='ë' | 'ē' | 'ė' | 'ę' | 'ě' => 'e',
+        'ğ' => 'g',
+        'ì'..='ï' | 'ī' | 'ı' => 'i',
+        'ł' => 'l',
+        'ñ' | 'ń' | 'ň' => 'n',
+        'ò'..='ö' | 'ø' | 'ō' | 'ő' => 'o',
+        'ř' => 'r',
+        'ś' | 'ş' | 'š' | 'ș' => 's',
+        'ù'..='ü' | 'ū' | 'ů' | 'ű' => 'u',
+        'ý' | 'ÿ' => 'y',
+        'ź' | 'ż' | 'ž' => 'z',
+        other => other,
+    }
+}

@@ -1,0 +1,86 @@
+//! The words that event titles are recognized by, in lowercase and without accents.
+
+pub(super) type Phrases = &'static [&'static str];
+
+#[rustfmt::skip]
+pub(super) const LEAVE: Phrases = &[
+    "out of office", "out of the office", "time off", "day off", "days off", "on leave", "annual leave", "ooo", "oof",
+    "pto", "toil", "in lieu", "vacation", "vacations", "sick", "sickness", "absence", "absent", "sabbatical", "parental",
+    "maternity", "paternity", "bereavement", "jury duty", "urlaub", "sonderurlaub", "abwesend", "abwesenheit", "krank",
+    "krankheit", "elternzeit", "conge", "conges", "vacances", "vacaciones", "ferie", "ferias", "verlof", "vakantie",
+    "jahresurlaub", "resturlaub", "erholungsurlaub", "bildungsurlaub", "sommerurlaub", "skiurlaub", "gleittag",
+    "zeitausgleich",
+];
+
+/// These mean leave on an all-day event, but also occur in "Leave for the airport" and "Drop off the car".
+pub(super) const LEAVE_IF_ALL_DAY: Phrases = &["leave", "away", "off", "out", "frei"];
+
+#[rustfmt::skip]
+pub(super) const PUBLIC_HOLIDAY: Phrases = &[
+    "public holiday", "public holidays", "bank holiday", "company holiday", "company holidays", "national holiday",
+    "federal holiday", "office closed", "feiertag", "jour ferie",
+];
+
+pub(super) const HOLIDAY: Phrases = &["holiday", "holidays", "feiertage"];
+
+#[rustfmt::skip]
+pub(super) const REMOTE_WORK: Phrases = &[
+    "wfh", "from home", "home office", "homeoffice", "remote", "remotely", "working elsewhere", "mobile work",
+    "mobiles arbeiten", "teletravail", "teletrabajo", "in office", "in the office",
+];
+
+#[rustfmt::skip]
+pub(super) const WORK: Phrases = &[
+    "meeting", "standup", "sync", "planning", "review", "interview", "workshop", "training", "conference", "offsite",
+    "off site", "away day", "business trip", "dienstreise", "party", "deadline", "reminder", "handover", "handoff",
+    "hand off", "kick off", "sign off", "cut off", "roll out", "on call", "probation", "start date", "end date",
+    "bereitschaft", "rufbereitschaft", "back from", "urlaubssperre",
+];
+
+/// HR tools put the state of a request into the title.
+#[rustfmt::skip]
+pub(super) const REFUSED: Phrases = &[
+    "denied", "declined", "rejected", "withdrawn", "not approved", "canceled", "cancelled", "abgelehnt", "storniert",
+];
+pub(super) const UNAPPROVED: Phrases =
+    &["pending", "tentative", "request", "requested", "unapproved", "awaiting approval", "beantragt"];
+pub(super) const COVERING: Phrases = &["cover", "covering", "vertretung fur"];
+pub(super) const CELEBRATION: Phrases =
+    &["birthday", "anniversary", "geburtstag", "anniversaire", "jubilaum"];
+
+/// Birthdays and anniversaries that are public holidays.
+#[rustfmt::skip]
+pub(super) const OFFICIAL_CELEBRATION: Phrases = &[
+    "king birthday", "queen birthday", "emperor birthday", "sultan birthday", "washington birthday", "lincoln birthday",
+    "buddha birthday", "prophet birthday", "luther king", "anniversary day", "anniversary of",
+];
+
+/// Words around a name that are not part of it.
+#[rustfmt::skip]
+pub(super) const FILLER: Phrases = &[
+    "is", "on", "for", "of", "the", "my", "all", "half", "first", "last", "day", "days", "hour", "hours", "week", "am",
+    "pm", "morning", "afternoon", "paid", "unpaid", "personal", "family", "summer", "winter", "christmas", "easter",
+    "approved", "bezahlter", "unbezahlter",
+];
+
+pub(super) const CONJUNCTIONS: Phrases = &["and", "und", "&", "+"];
+
+/// What follows is a place or a companion.
+pub(super) const PREPOSITIONS: Phrases = &["in", "to", "at", "with", "until"];
+
+/// From here on, a title names the person who stands in.
+pub(super) const STAND_IN: Phrases =
+    &["cover", "covers", "covering", "covered", "backup", "contact", "ask", "vertretung"];
+
+/// The number of words in the first of these phrases that `words` starts with.
+pub(super) fn starts_with<W: AsRef<str>>(words: &[W], phrases: Phrases) -> Option<usize> {
+    let first = words.first()?.as_ref();
+    phrases.iter().filter(|phrase| phrase.starts_with(first)).find_map(|phrase| {
+        let length = phrase.split(' ').count();
+        phrase.split(' ').eq(words.iter().take(length).map(AsRef::as_ref)).then_some(length)
+    })
+}
+
+pub(super) fn contains<W: AsRef<str>>(words: &[W], phrases: Phrases) -> bool {
+    (0..words.len()).any(|start| starts_with(&words[start..], phrases).is_some())
+}

@@ -1,0 +1,131 @@
+//! Reads a rota that is kept as calendar events, with titles such as `On call: Ann (primary)`.
+
+use std::time::Duration;
+
+use pd_api::{ShiftEvent, read_shift_events};
+use pd_base::encoding;
+use pd_base::zone::Zone;
+
+use super::fold;
+use super::problems::{Place, Problems, quote};
+use super::rota::{Builder, Entry};
+
+/// Words in a title that name neither a person nor a schedule, the longest first.
+const FILLERS: [&str; 9] =
+    ["is on call", "on call for", "on call", "on-call", "oncall", "on duty", "shift", "duty", "pager"];
+
+pub(super) fn is_calendar(bytes: &[u8]) -> bool {
+    let head = encoding::decode(&bytes[..bytes.len().min(256)], None).text;
+    head.trim_start().to_ascii_uppercase().starts_with("BEGIN:VCALENDAR")
+}
+
+pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Problems> {
+    let options = builder.options;
+    let is_wanted =
+        |title: &str| options.title_filter.as_ref().is_none_or(|text| fold(title).contains(&fold(text)));
+    let chosen = builder
+        .account
+        .schedules
+        .iter()
+        .find(|(name, _)| options.schedule.as_deref().map(fold) == Some(fold(name)));
+    let home = options
+        .zone
+        .as_ref()
+        .or(chosen.map(|(_, zone)| zone))
+        .unwrap_or(&builder.account.default_zone)
+        .clone();
+    let text = encoding::decode(bytes, None).text;
+    for event in read_shift_events(&text, &home, builder.now).map_err(Problems::of_file)? {
+        if !is_wanted(&event.title) {
+            continue;
+        }
+        if let Some(error) = &event.error {
+            builder.problems.add(Place::File, format!("event {} {error}", quote(&event.title)));
+            continue;
+        }
+        let Some(last) =
+            event.spans(&home).pop().filter(|last| last.end.plus(handoff(&event, builder)) > builder.now)
+        else {
+            builder.count_ended(1);
+            continue;
+        };
+        let (person, label) = match interpret_title(&event, builder) {
+            Ok(found) => found,
+            Err(message) => {
+                builder.problems.add(Place::Event(home.civil(last.start).date()), message);
+                continue;
+            }
+        };
+        let Some(schedule) = builder.schedule(label.as_deref().map(|label| options.table.renamed(label)))
+        else {
+            continue;
+        };
+        let zone: Zone = builder.zone(schedule).clone();
+        let handoff = handoff(&event, builder);
+        let at_handoff =
+            |at| if handoff.is_zero() { at } else { zone.instant(zone.civil(at).saturating_add(handoff)) };
+        for span in event.spans(&zone) {
+            let place = Place::Event(zone.civil(span.start).date());
+            builder.add(
+                schedule,
+                Entry { start: at_handoff(span.start), end: at_handoff(span.end), person: &person, place },
+            );
+        }
+    }
+    Ok(())
+}
+
+/// How long after midnight an all-day event starts and ends.
+fn handoff(event: &ShiftEvent, builder: &Builder<'_>) -> Duration {
+    Duration::from_secs(builder.options.handoff.filter(|_| event.is_all_day).unwrap_or(0).into())
+}
+
+/// The person, and the schedule if the title names one.
+fn interpret_title(event: &ShiftEvent, builder: &Builder<'_>) -> Result<(String, Option<String>), String> {
+    // Feeds of `pd` end with the schedule's name, which may itself contain punctuation or a filler word.
+    let mut schedules = builder.account.schedules.iter().map(|(name, _)| name);
+    let suffixed = schedules.find_map(|name| Some((event.title.strip_suffix(&format!("({name})"))?, name)));
+    let mut label = suffixed.map(|(_, name)| name.clone());
+    let mut title = fold(suffixed.map_or(&event.title, |(rest, _)| rest));
+    for separator in FILLERS.iter().map(|filler| format!(" {filler} ")).chain([" - ".to_owned()]) {
+        title = format!(" {} ", title.replace([':', '(', ')', '[', ']', '–', '—'], " | "))
+            .replace(&separator, " | ");
+    }
+    let mut people = Vec::new();
+    let mut others = Vec::new();
+    for part in title.split('|').map(str::trim).filter(|part| !part.is_empty()) {
+        if label.is_none() && builder.is_schedule_name(part) {
+            label = Some(part.to_owned());
+        } else if builder.directory.knows(part) {
+            people.push(part);
+        } else {
+            others.push(part);
+        }
+    }
+    // `Ann primary` has no punctuation.
+    if let ([], [part], None) = (&people[..], &others[..], &label) {
+        let splits =
+            [part.split_once(' '), part.rsplit_once(' ').map(|(person, schedule)| (schedule, person))];
+        let fits = |(schedule, person): &(&str, &str)| {
+            builder.is_schedule_name(schedule) && builder.directory.knows(person)
+        };
+        if let Some((schedule, person)) = splits.into_iter().flatten().find(fits) {
+            return Ok((person.to_owned(), Some(schedule.to_owned())));
+        }
+    }
+    let guests: Vec<_> = event.attendees.iter().filter(|address| builder.directory.knows(address)).collect();
+    let title = quote(&event.title);
+    match (&people[..], &others[..], &guests[..]) {
+        // `Ann: vacation` and `Not on call: Ann` are not shifts.
+        ([_], [other, ..], _) if builder.options.title_filter.is_none() => Err(format!(
+            "{title} may not be a shift because it says {}; select the events to import with --match TEXT",
+            quote(other)
+        )),
+        ([person], _, _) => Ok(((*person).to_owned(), label)),
+        ([], [], [guest]) => Ok(((*guest).clone(), label)),
+        ([], _, _) => Err(format!(
+            "{title} names no user; use a title such as `On call: Ann`, or select the events to import with --match TEXT"
+        )),
+        _ => Err(format!("{title} names several users; use one event for each")),
+    }
+}

@@ -1,0 +1,96 @@
+//! Finds the user whom a cell names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_base::config::nearest;
+
+use super::fold;
+use super::problems::quote;
+use super::rota::KnownUser;
+
+/// What people write for a shift that nobody has.
+const NOBODY: [&str; 12] =
+    ["", "-", "--", "–", "—", "?", "n/a", "none", "nobody", "tbd", "tbc", "unassigned"];
+
+pub(super) struct Directory<'a> {
+    users: &'a [KnownUser],
+    /// Each way to refer to a user, with the indexes of all users that it fits.
+    spellings: BTreeMap<String, BTreeSet<usize>>,
+}
+
+impl<'a> Directory<'a> {
+    pub(super) fn new(users: &'a [KnownUser]) -> Self {
+        let mut spellings: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
+        for (index, user) in users.iter().enumerate() {
+            for spelling in spellings_of(user) {
+                spellings.entry(spelling).or_default().insert(index);
+            }
+        }
+        Self { users, spellings }
+    }
+
+    /// Whether the text fits at least one user.
+    pub(super) fn knows(&self, text: &str) -> bool {
+        self.spellings.contains_key(&key(text))
+    }
+
+    pub(super) fn is_nobody(&self, text: &str) -> bool {
+        NOBODY.contains(&fold(text).as_str()) && !self.knows(text)
+    }
+
+    /// `None`: the text fits no user, or several.
+    pub(super) fn find(&self, text: &str) -> Option<&'a KnownUser> {
+        let found = self.spellings.get(&key(text)).filter(|found| found.len() == 1)?;
+        self.users.get(*found.first()?)
+    }
+
+    /// Why [`Self::find`] has no result.
+    pub(super) fn explain(&self, text: &str) -> String {
+        let quoted = quote(text);
+        if let Some(found) = self.spellings.get(&key(text)) {
+            let emails: Vec<_> =
+                found.iter().take(5).map(|index| self.users[*index].email.as_str()).collect();
+            return format!("{quoted} could be {}; use the full name or email address", emails.join(" or "));
+        }
+        if text.split(['/', '&', ',', ';', '+', '\n']).filter(|part| self.knows(part)).count() > 1 {
+            return format!("{quoted} names several people; use a separate column or schedule for each");
+        }
+        let typed: String = key(text).chars().take(100).collect();
+        match nearest(&typed, self.spellings.keys().map(String::as_str)).and_then(|near| self.find(near)) {
+            Some(user) => format!("user {quoted} not found; did you mean {} ({})?", user.name, user.email),
+            None => {
+                format!("user {quoted} not found; correct the name, or add the user with `pd import people`")
+            }
+        }
+    }
+}
+
+/// Of `Ann <ann@example.org>`, only the address counts.
+fn key(text: &str) -> String {
+    let address = text.split_once('<').and_then(|(_, rest)| rest.strip_suffix('>'));
+    fold(address.unwrap_or(text)).trim_start_matches("mailto:").trim_end_matches('.').to_owned()
+}
+
+fn spellings_of(user: &KnownUser) -> Vec<String> {
+    let email = fold(&user.email);
+    let name = key(&user.name);
+    let mut spellings = vec![email.split('@').next().unwrap_or_default().to_owned()];
+    if let (Some((first, _)), Some((given, last))) = (name.split_once(' '), name.rsplit_once(' ')) {
+        let initial = |word: &str| word.chars().take(1).collect::<String>();
+        spellings.extend([
+            first.to_owned(),
+            last.to_owned(),
+            format!("{last}, {given}"),
+            format!("{last} {given}"),
+            format!("{first} {}", initial(last)),
+            format!("{}. {last}", initial(first)),
+        ]);
+    }
+    // A display name must not make someone else's address ambiguous.
+    if !name.contains('@') {
+        spellings.push(name);
+    }
+    spellings.push(email);
+    spellings.retain(|spelling| !spelling.is_empty());
+    spellings
+}

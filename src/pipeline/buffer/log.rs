@@ -1,0 +1,222 @@
+//! The log of one outage: batches of events, and notes about their replay and about outage pages.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_domain::id::UserId;
+use pd_domain::incident::NotifyOutcome;
+use pd_domain::notify::NotificationId;
+use pd_domain::outage::{OutagePage, PageItem};
+use pd_domain::schedule::Span;
+use pd_store::journal::{Entry, Error, JournalName, JournalStore, ReadResult, Seq};
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::shares::Shares;
+use crate::door;
+use crate::overload::SenderId;
+
+/// An entry with events, exactly as a door would store them.
+pub(crate) const EVENTS_FORMAT: u16 = door::FORMAT;
+/// An entry with one [`Note`] as JSON.
+pub(super) const NOTE_FORMAT: u16 = 100;
+
+const NAME_PREFIX: &str = "buffer/";
+const READ_BYTES: usize = 256 << 10;
+
+/// A place in the events journal of a door in the shared store.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Slot {
+    pub(crate) door: Uuid,
+    pub(crate) seq: Seq,
+}
+
+/// An append to the shared store, of the events from the log's replay position up to `until`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Attempt {
+    pub(crate) slot: Slot,
+    pub(crate) until: Seq,
+    pub(crate) events: u64,
+}
+
+/// Stored, so names never change their meaning.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Note {
+    /// The shared store may already have the events of the entry with this ID, in this slot.
+    Unconfirmed {
+        entry: Uuid,
+        slot: Slot,
+    },
+    /// Written before the append.
+    Replaying(Attempt),
+    /// The pipeline has processed these events.
+    Replayed(Attempt),
+    /// Everything is replayed. Later events go to a new log.
+    Drained,
+    /// Written before the page is sent. A page with many items has several notes.
+    Page {
+        id: NotificationId,
+        page: OutagePage,
+        items: Vec<PageItem>,
+    },
+    Outcome {
+        id: NotificationId,
+        outcome: NotifyOutcome,
+    },
+    /// Written before the all-clear is sent.
+    AllClear {
+        user: UserId,
+    },
+}
+
+#[derive(Clone)]
+pub(crate) struct RecordedPage {
+    pub(crate) page: OutagePage,
+    pub(crate) items: Vec<PageItem>,
+}
+
+/// What a log's entries add up to.
+pub(crate) struct Log {
+    pub(crate) id: Uuid,
+    pub(crate) next: Seq,
+    /// From the first event to the end of the replay, or to the latest event until then.
+    pub(crate) span: Option<Span>,
+    pub(crate) events: u64,
+    pub(super) bytes: u64,
+    pub(super) shares: Shares,
+    /// Requests that did not fit, since this process started.
+    pub(super) rejected: u64,
+    /// By the ID of the entry.
+    pub(crate) unconfirmed: BTreeMap<Uuid, Slot>,
+    /// The first entry that has not been replayed.
+    pub(crate) replayed_until: Seq,
+    replayed_events: u64,
+    /// The latest append, unless it is known to have succeeded.
+    pub(crate) attempt: Option<Attempt>,
+    pub(crate) is_drained: bool,
+    pub(crate) pages: BTreeMap<NotificationId, RecordedPage>,
+    /// Outage pages that this process is sending.
+    pub(crate) pages_in_flight: usize,
+    pub(crate) all_clears: BTreeSet<UserId>,
+}
+
+impl Log {
+    pub(super) fn new(id: Uuid) -> Self {
+        Self {
+            id,
+            next: Seq::FIRST,
+            span: None,
+            events: 0,
+            bytes: 0,
+            shares: Shares::default(),
+            rejected: 0,
+            unconfirmed: BTreeMap::new(),
+            replayed_until: Seq::FIRST,
+            replayed_events: 0,
+            attempt: None,
+            is_drained: false,
+            pages: BTreeMap::new(),
+            pages_in_flight: 0,
+            all_clears: BTreeSet::new(),
+        }
+    }
+
+    /// The number of events that have not been replayed.
+    pub(crate) fn waiting(&self) -> u64 {
+        self.events.saturating_sub(self.replayed_events)
+    }
+
+    pub(super) fn apply(&mut self, entry: &Entry) -> Result<(), Error> {
+        if entry.format == EVENTS_FORMAT {
+            self.events += count_events(entry);
+            self.bytes += entry.body.len() as u64;
+            self.span = Some(Span { start: self.span.map_or(entry.at, |span| span.start), end: entry.at });
+        } else {
+            let note = serde_json::from_slice(&entry.body).map_err(|error| {
+                Error::Damaged(format!("cannot read entry {} of {}: {error}", self.next, name(self.id)))
+            })?;
+            if let (Note::Drained, Some(span)) = (&note, &mut self.span) {
+                span.end = span.end.max(entry.at);
+            }
+            self.apply_note(note);
+        }
+        self.next = self.next.next();
+        Ok(())
+    }
+
+    fn apply_note(&mut self, note: Note) {
+        match note {
+            Note::Unconfirmed { entry, slot } => _ = self.unconfirmed.insert(entry, slot),
+            Note::Replaying(attempt) => self.attempt = Some(attempt),
+            Note::Replayed(attempt) => {
+                self.attempt = None;
+                self.replayed_until = attempt.until;
+                self.replayed_events += attempt.events;
+            }
+            Note::Drained => self.is_drained = true,
+            Note::Page { id, page, items } => {
+                self.pages.entry(id).or_insert(RecordedPage { page, items: Vec::new() }).items.extend(items);
+            }
+            Note::Outcome { id, outcome } => {
+                if let Some(recorded) = self.pages.get_mut(&id) {
+                    recorded.page.outcome = outcome;
+                }
+            }
+            Note::AllClear { user } => _ = self.all_clears.insert(user),
+        }
+    }
+
+    fn restore_shares(&mut self, entry: &Entry) {
+        let records: Vec<_> = door::records(&entry.body).flatten().collect();
+        let bodies: usize = records.iter().map(|record| record.body.len()).sum();
+        let head_bytes = (entry.body.len() - bodies).div_ceil(records.len().max(1));
+        for record in records {
+            let key = record.head.routing_key.or_else(|| door::guess_routing_key(record.body));
+            self.shares
+                .add(key.map_or(SenderId::Unknown, SenderId::Known), (head_bytes + record.body.len()) as u64);
+        }
+    }
+}
+
+pub(super) fn name(id: Uuid) -> JournalName {
+    format!("{NAME_PREFIX}{}", id.simple()).parse().expect("hexadecimal digits are valid in a name")
+}
+
+pub(crate) fn count_events(entry: &Entry) -> u64 {
+    door::records(&entry.body).count() as u64
+}
+
+/// Reads some entries, starting at `from`. Empty at the end of the log.
+pub(super) async fn read(disk: &dyn JournalStore, id: Uuid, from: Seq) -> Result<Vec<Entry>, Error> {
+    match disk.read(&name(id), from, READ_BYTES).await? {
+        ReadResult::Run { entries, .. } => Ok(entries),
+        ReadResult::Truncated { .. } => Ok(Vec::new()),
+    }
+}
+
+/// Oldest first.
+pub(super) async fn load_all(disk: &dyn JournalStore) -> Result<Vec<Log>, Error> {
+    let mut logs = Vec::new();
+    for journal in disk.journals().await? {
+        let Some(id) = journal.as_str().strip_prefix(NAME_PREFIX).and_then(|id| id.parse().ok()) else {
+            continue;
+        };
+        let mut log = Log::new(id);
+        loop {
+            let entries = read(disk, id, log.next).await?;
+            if entries.is_empty() {
+                break;
+            }
+            for entry in &entries {
+                log.apply(entry)?;
+                if entry.format == EVENTS_FORMAT {
+                    log.restore_shares(entry);
+                }
+            }
+        }
+        logs.push(log);
+    }
+    // IDs follow the clock, which may have been set back. The log that still takes events must be last.
+    logs.sort_by_key(|log| !log.is_drained);
+    Ok(logs)
+}

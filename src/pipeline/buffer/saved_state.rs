@@ -1,0 +1,112 @@
+//! Keeps a copy of the configuration on the local disk, so that a server can page after a restart during an outage.
+//!
+//! It is a snapshot with only the configuration's records, in which contact data is encrypted as in the store.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_domain::incidents::snapshot::{self, Record};
+use pd_domain::incidents::state::State;
+use pd_store::journal::{ENTRY_BYTES_MAX, Error, JournalName, JournalStore, Seq, Snapshot};
+use sha2::{Digest as _, Sha256};
+use uuid::Uuid;
+
+use super::Buffer;
+
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+
+/// The configuration changes with every heartbeat ping and every notification, so copies are spaced out.
+const INTERVAL_MIN: Duration = Duration::from_secs(2);
+/// A large configuration is saved less often, so that encoding it takes at most one part in this many of a core.
+const TIME_SHARE: u32 = 200;
+const INTERVAL_MAX: Duration = Duration::from_secs(60);
+
+/// An unchanged copy is renewed, so that its age shows how long the server has been down.
+const RENEW_AFTER: Duration = Duration::from_secs(10 * 60);
+/// An older copy may have tokens that were revoked while the server was down.
+const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
+
+pub(super) struct SavedState {
+    pub(super) state: Arc<State>,
+    pub(super) saved_at: Timestamp,
+}
+
+/// `None` if there is no usable copy.
+pub(super) async fn load(disk: &dyn JournalStore, now: Timestamp) -> Result<Option<SavedState>, Error> {
+    let name = JournalName::incidents();
+    let Some(saved) = disk.snapshots(&name).await?.into_iter().next() else { return Ok(None) };
+    let mut bytes = Vec::new();
+    for part in 0..saved.parts {
+        bytes.extend_from_slice(&disk.snapshot_part(&name, saved.at, part).await?.unwrap_or_default());
+    }
+    let is_whole = <[u8; 32]>::from(Sha256::digest(&bytes)) == saved.digest;
+    let records: Result<Vec<Record>, _> = serde_json::Deserializer::from_slice(&bytes).into_iter().collect();
+    let Some(mut records) = records.ok().filter(|_| is_whole) else {
+        tracing::warn!("ignoring the saved configuration, which is damaged or from a newer release");
+        return Ok(None);
+    };
+    if now.since(saved.taken_at) > TOKENS_VALID_FOR {
+        records.retain(|record| !matches!(record, Record::Token(_)));
+    }
+    Ok(Some(SavedState { state: Arc::new(snapshot::restore(records.into_iter())), saved_at: saved.taken_at }))
+}
+
+pub(super) async fn keep_current(buffer: &Buffer) {
+    if !buffer.settings().is_enabled || mutants::is(Mutant::ConfigurationNotSaved) {
+        return;
+    }
+    let clock = &buffer.0.clock;
+    let mut saved: Option<(Arc<State>, Duration)> = None;
+    let mut not_before = Duration::ZERO;
+    loop {
+        clock.sleep(CHECK_EVERY).await;
+        let began = clock.monotonic();
+        // The state no longer changes during an outage, and this is when a restart would need it.
+        if began < not_before && (buffer.outage().is_none() || saved.is_none()) {
+            continue;
+        }
+        let state = Arc::clone(&buffer.0.live_state.borrow());
+        let is_current = saved.as_ref().is_some_and(|(saved, saved_at)| {
+            began < *saved_at + RENEW_AFTER && state.has_same_configuration(saved)
+        });
+        if state.account.is_none() || is_current {
+            // The old state would keep memory that the live one has released.
+            saved = saved.map(|(_, saved_at)| (state, saved_at));
+            continue;
+        }
+        let bytes = encode(&state);
+        let pause = clock.monotonic().saturating_sub(began) * TIME_SHARE;
+        not_before = began + pause.clamp(INTERVAL_MIN, INTERVAL_MAX);
+        saved = Some((state, began));
+        if let Err(error) = save(&*buffer.0.disk, &bytes, clock.now()).await {
+            tracing::warn!(%error, "cannot save the configuration for outage pages; will retry");
+            (saved, not_before) = (None, began + INTERVAL_MAX);
+        }
+    }
+}
+
+fn encode(state: &State) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for record in snapshot::configuration_records(state) {
+        serde_json::to_writer(&mut bytes, &record).expect("records have string keys");
+    }
+    bytes
+}
+
+async fn save(disk: &dyn JournalStore, bytes: &[u8], now: Timestamp) -> Result<(), Error> {
+    let name = JournalName::incidents();
+    // The time keeps the position apart from that of a copy that a crash left unfinished.
+    let previous = disk.snapshots(&name).await?.first().map_or(Seq::FIRST, |saved| saved.at);
+    let at = previous.next().max(Seq(now.as_millis().unsigned_abs()));
+    let mut parts = 0;
+    for part in bytes.chunks(ENTRY_BYTES_MAX) {
+        disk.put_snapshot_part(&name, at, parts, Bytes::copy_from_slice(part)).await?;
+        parts += 1;
+    }
+    let digest = Sha256::digest(bytes).into();
+    disk.seal_snapshot(&name, Snapshot { at, previous: Uuid::nil(), parts, digest, taken_at: now }).await?;
+    disk.drop_snapshots(&name, at).await
+}

@@ -1,0 +1,59 @@
+//! Divides the buffer's space among routing keys.
+
+use std::collections::BTreeMap;
+
+use pd_base::mutants::{self, Mutant};
+
+use super::Incoming;
+use crate::overload::SenderId;
+
+/// The bytes that each sender has in a log.
+#[derive(Default)]
+pub(super) struct Shares(BTreeMap<SenderId, u64>);
+
+impl Shares {
+    /// Decides which requests fit, and counts them. A sender never gets more than remains free: one flood takes half of the
+    /// buffer, two take a third each, and there is always room for a quiet sender.
+    pub(super) fn admit(&mut self, incoming: &[Incoming<'_>], mut free: u64) -> Vec<bool> {
+        let admit = |request: &Incoming<'_>| {
+            let bytes = request.records.len() as u64;
+            let used = self.0.entry(request.sender.unwrap_or(SenderId::Unknown)).or_default();
+            let reserved = if mutants::is(Mutant::BufferWithoutShares) { 0 } else { *used + bytes };
+            let fits = bytes + reserved <= free;
+            if fits {
+                *used += bytes;
+                free -= bytes;
+            }
+            fits
+        };
+        incoming.iter().map(admit).collect()
+    }
+
+    /// Counts bytes that were stored before a restart.
+    pub(super) fn add(&mut self, sender: SenderId, bytes: u64) {
+        *self.0.entry(sender).or_default() += bytes;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_domain::service::RoutingKey;
+
+    use super::*;
+
+    #[test]
+    fn floods_leave_room_for_a_quiet_sender() {
+        let request = |key: u8| Incoming {
+            sender: Some(SenderId::Known(RoutingKey::from_random([key; 16]))),
+            records: &[0; 10],
+        };
+        let stored = |keys: &[u8]| {
+            let incoming: Vec<_> = keys.iter().copied().map(request).collect();
+            Shares::default().admit(&incoming, 1200).into_iter().filter(|is_stored| *is_stored).count()
+        };
+        assert_eq!(stored(&[1; 200]), 60);
+        let two_floods = [1, 2].repeat(100);
+        assert_eq!(stored(&two_floods), 80);
+        assert_eq!(stored(&[two_floods, vec![3; 5]].concat()), 85);
+    }
+}

@@ -1,0 +1,114 @@
+//! Switches the writer of events to the outage buffer while the store is unavailable.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::backoff::Backoff;
+use pd_base::clock::within;
+use pd_base::mutants::{self, Mutant};
+use pd_store::journal::Seq;
+use uuid::Uuid;
+
+use super::{Input, OnFailure, Task, Written, refuse};
+use crate::buffer::{Buffer, Incoming, Slot};
+use crate::ingest::{Deps, IngestError, registration};
+
+/// An append that takes this long means an outage. A store that is merely slow answers sooner, and most clients wait longer.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(4);
+
+const RECONNECT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
+
+impl Task {
+    pub(super) async fn write_or_buffer(&mut self, mut waiting: Vec<Input>, buffer: &Buffer) {
+        let known_problem = self.deps.closed.borrow().clone();
+        let (reason, unconfirmed) =
+            match known_problem {
+                Some(reason) => (reason, None),
+                None => {
+                    let clock = Arc::clone(&self.deps.clock);
+                    let reason =
+                        match within(&*clock, APPEND_TIMEOUT, self.write(&mut waiting, OnFailure::GiveUp))
+                            .await
+                        {
+                            Some(Ok(())) => return,
+                            Some(Err(error)) => error.to_string(),
+                            None => "the database is not responding".to_owned(),
+                        };
+                    (reason, self.door.map(|door| Slot { door, seq: self.next }))
+                }
+            };
+        // Replay closes the journal to find out whether that slot was written, so it must get no other entry.
+        self.door = None;
+        self.first_door = None;
+        self.admission.door_abandoned();
+        tracing::warn!(reason, "cannot store events; buffering them on the local disk");
+        buffer.set_outage(Some(reason));
+        self.buffer(waiting, unconfirmed, buffer).await;
+
+        let mut reconnected = pin!(reconnect(self.deps.clone()));
+        loop {
+            tokio::select! {
+                biased;
+                door = &mut reconnected => {
+                    (self.door, self.next) = (Some(door), Seq::FIRST);
+                    tracing::info!("the database is storing events again");
+                    return buffer.set_outage(None);
+                }
+                batch = self.next_batch() => match batch {
+                    Some(waiting) => self.buffer(waiting, None, buffer).await,
+                    None => return,
+                },
+            }
+        }
+    }
+
+    /// `unconfirmed` is the slot in which the store may have these inputs already.
+    async fn buffer(&self, waiting: Vec<Input>, unconfirmed: Option<Slot>, buffer: &Buffer) {
+        let rejection = |error: IngestError| if unconfirmed.is_some() { IngestError::Unknown } else { error };
+        let (mut waiting, mut others): (Vec<_>, Vec<_>) =
+            waiting.into_iter().partition(|input| input.may_buffer);
+        refuse(&mut others, &rejection(IngestError::Store("the database is unavailable".to_owned())));
+        let began = self.deps.clock.monotonic();
+        let Some(first) = waiting.iter().map(|input| input.came_at).min() else { return };
+        if mutants::is(Mutant::BufferAnswersEarly) {
+            for input in &mut waiting {
+                let reply = std::mem::replace(&mut input.reply, tokio::sync::oneshot::channel().0);
+                let _ = reply.send(Ok(Written::BUFFERED));
+            }
+        }
+        let incoming: Vec<_> =
+            waiting.iter().map(|input| Incoming { sender: input.sender, records: &input.record }).collect();
+        match buffer.append(&incoming, unconfirmed).await {
+            Ok(stored) => {
+                self.admission.appended(first, began, waiting.len());
+                for (input, is_stored) in waiting.into_iter().zip(stored) {
+                    let result = if is_stored {
+                        Ok(Written::BUFFERED)
+                    } else {
+                        Err(rejection(IngestError::BufferFull))
+                    };
+                    let _ = input.reply.send(result);
+                }
+            }
+            Err(error) => {
+                self.admission.failed();
+                let reason = format!("the database is unavailable, and so is the outage buffer: {error}");
+                refuse(&mut waiting, &rejection(IngestError::Store(reason)));
+            }
+        }
+    }
+}
+
+/// Registering a door is a write, so it proves more than a successful read would.
+async fn reconnect(deps: Deps) -> Uuid {
+    let mut backoff = RECONNECT_BACKOFF;
+    loop {
+        deps.clock.sleep(backoff.next_pause(&*deps.ids)).await;
+        if deps.closed.borrow().is_none()
+            && let Ok(door) = registration::register(&deps).await
+        {
+            return door;
+        }
+    }
+}

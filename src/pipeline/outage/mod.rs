@@ -1,0 +1,26 @@
+//! What a server does with its [outage buffer](crate::buffer): it pages for the events while the shared store is down, and
+//! replays them afterwards. The design and its invariants are in `docs/design/buffer.md`.
+//!
+//! Reading order: `replay` and `report`; `paging` with `messages`.
+
+mod messages;
+mod paging;
+mod replay;
+mod report;
+
+use std::time::Duration;
+
+use futures_util::future::join3;
+
+pub use self::messages::Messenger;
+use crate::buffer::Buffer;
+use crate::ingest::{self, CommandIntake};
+
+/// How often the tasks look for work.
+const TICK: Duration = Duration::from_millis(250);
+
+/// Replays, pages, and saves the configuration. Never returns.
+pub async fn run(buffer: Buffer, intake: ingest::Deps, commands: CommandIntake, messenger: Messenger) {
+    let replay = replay::Replay::new(&buffer, &intake, &commands, &messenger);
+    join3(replay.run(), paging::run(&buffer, &messenger), buffer.keep_configuration_saved()).await;
+}

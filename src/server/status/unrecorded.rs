@@ -1,0 +1,51 @@
+//! Keeps the counts of rejected events in a file until they are in the store, which is often the reason for them.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use pd_domain::activity::{Activity, Lapse};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, PartialEq, Default, Serialize, Deserialize)]
+pub(super) struct Unrecorded {
+    /// A record that may be stored already, with its idempotency key.
+    pub(super) unconfirmed: Option<(Arc<str>, Activity)>,
+    /// Rejections that are in no record yet.
+    pub(super) rejections: Vec<Lapse>,
+}
+
+/// Failures are ignored: the report marks its counts as incomplete after any outage.
+pub(crate) struct UnrecordedFile {
+    path: PathBuf,
+    saved: Unrecorded,
+}
+
+impl UnrecordedFile {
+    pub(crate) fn open(path: PathBuf) -> Self {
+        let saved = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        Self { path, saved: saved.unwrap_or_default() }
+    }
+
+    pub(super) fn saved(&self) -> &Unrecorded {
+        &self.saved
+    }
+
+    /// Writes only after a change, so that an idle server leaves the disk alone.
+    pub(super) fn save(&mut self, unrecorded: Unrecorded) {
+        if unrecorded == self.saved {
+            return;
+        }
+        let result = if unrecorded == Unrecorded::default() {
+            fs::remove_file(&self.path)
+        } else {
+            let partial = self.path.with_extension("partial");
+            let json = serde_json::to_vec(&unrecorded).expect("records have string keys");
+            fs::write(&partial, json).and_then(|()| fs::rename(&partial, &self.path))
+        };
+        if let Err(error) = result {
+            tracing::debug!(%error, "cannot save the counts of rejected events");
+        }
+        self.saved = unrecorded;
+    }
+}

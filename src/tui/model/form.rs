@@ -1,0 +1,161 @@
+//! The two dialogs that collect an operation's arguments: a choice among objects on the server, and a line of text.
+
+use tui_input::Input;
+
+use super::action_queue::{Target, describe_targets};
+use super::oncall_data::TimeRange;
+use super::picker::Picker;
+use super::read::Reference;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ChoiceKind {
+    User,
+    Team,
+    Service,
+    Policy,
+    Schedule,
+    Priority,
+    CoverRequest,
+}
+
+/// An object on the server that can be chosen.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Choice {
+    pub kind: ChoiceKind,
+    pub reference: Reference,
+    /// The shifts of a cover request.
+    pub period: Option<TimeRange>,
+}
+
+impl Choice {
+    pub fn new(kind: ChoiceKind, reference: Reference) -> Self {
+        Self { kind, reference, period: None }
+    }
+}
+
+/// `ann, database`
+pub(crate) fn choice_names(choices: &[Choice]) -> String {
+    choices.iter().map(|choice| choice.reference.name.as_str()).collect::<Vec<_>>().join(", ")
+}
+
+#[derive(Clone, Debug)]
+pub struct Chooser {
+    pub purpose: ChoicePurpose,
+    /// `None` is the entry that removes the current value.
+    pub picker: Picker<Option<Choice>>,
+    /// The entries marked with Tab.
+    pub marked: Vec<Choice>,
+    pub is_loading: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ChoicePurpose {
+    Assign(Vec<Target>),
+    Priority(Vec<Target>),
+    Lead(Target),
+    Responders(Target),
+    Page,
+    Schedule(ShiftTask),
+    AcceptCover,
+}
+
+/// What the user wants to do with a schedule.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ShiftTask {
+    Override,
+    RequestCover,
+    HandoffNote,
+}
+
+impl ChoicePurpose {
+    pub(crate) fn kinds(&self) -> &'static [ChoiceKind] {
+        use ChoiceKind::{CoverRequest, Policy, Priority, Schedule, Service, Team, User};
+        match self {
+            Self::Assign(_) | Self::Responders(_) => &[User, Policy],
+            Self::Priority(_) => &[Priority],
+            Self::Lead(_) => &[User],
+            Self::Page => &[User, Team, Service, Policy],
+            Self::Schedule(_) => &[Schedule],
+            Self::AcceptCover => &[CoverRequest],
+        }
+    }
+
+    pub(crate) fn title(&self) -> String {
+        match self {
+            Self::Assign(targets) => format!("assign {} to", describe_targets(targets)),
+            Self::Priority(targets) => format!("priority of {}", describe_targets(targets)),
+            Self::Lead(target) => format!("lead of #{}", target.number),
+            Self::Responders(target) => format!("request responders for #{}", target.number),
+            Self::Page => "page a user, team or service".to_owned(),
+            Self::Schedule(ShiftTask::Override) => "take over on call for".to_owned(),
+            Self::Schedule(ShiftTask::RequestCover) => "request cover for".to_owned(),
+            Self::Schedule(ShiftTask::HandoffNote) => "handoff note for".to_owned(),
+            Self::AcceptCover => "cover for".to_owned(),
+        }
+    }
+
+    /// What the list contains, in the plural.
+    pub(crate) fn noun(&self) -> &'static str {
+        match self {
+            Self::Assign(_) | Self::Lead(_) | Self::Responders(_) | Self::Page => "users",
+            Self::Priority(_) => "priorities",
+            Self::Schedule(_) => "schedules",
+            Self::AcceptCover => "open cover requests",
+        }
+    }
+
+    /// Whether an entry of this kind can be chosen together with others.
+    pub(crate) fn allows_several(&self, kind: ChoiceKind) -> bool {
+        matches!((self, kind), (Self::Responders(_), _) | (Self::Assign(_), ChoiceKind::User))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Prompt {
+    pub purpose: TextPurpose,
+    pub input: Input,
+    /// Shown above the input, such as who will be notified.
+    pub hint: String,
+    pub is_hint_a_warning: bool,
+    /// Why the input was rejected.
+    pub problem: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TextPurpose {
+    Bridge(Target),
+    Rename(Target),
+    StatusUpdate(Target),
+    ResponderMessage(Target, Vec<Choice>),
+    Page(Choice),
+    /// For this schedule.
+    CoverNote(Reference),
+    /// For this schedule.
+    HandoffNote(Reference),
+}
+
+impl TextPurpose {
+    pub(crate) fn title(&self) -> String {
+        match self {
+            Self::Bridge(target) => format!("bridge for #{}", target.number),
+            Self::Rename(target) => format!("rename #{}", target.number),
+            Self::StatusUpdate(target) => format!("status update for #{}", target.number),
+            Self::ResponderMessage(target, responders) => {
+                format!("ask {} to help with #{}", choice_names(responders), target.number)
+            }
+            Self::Page(target) => format!("page {}", target.reference.name),
+            Self::CoverNote(schedule) => format!("request cover for {}", schedule.name),
+            Self::HandoffNote(schedule) => format!("handoff note for {}", schedule.name),
+        }
+    }
+
+    /// At most the server's limit, so that a long text is not typed and then rejected.
+    pub(crate) fn chars_max(&self) -> usize {
+        match self {
+            Self::CoverNote(_) => 500,
+            Self::Bridge(_) | Self::ResponderMessage(..) => 1000,
+            Self::Rename(_) | Self::Page(_) => 1024,
+            Self::StatusUpdate(_) | Self::HandoffNote(_) => 2000,
+        }
+    }
+}

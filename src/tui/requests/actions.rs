@@ -1,0 +1,313 @@
+//! Sends the queued actions, and reads what the server did.
+
+use std::time::Duration;
+
+use pd_base::ids::SharedIds;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_client::{Client, Error, Request};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::incident::{
+    self as wire, BulkSnooze, IncidentStatus, IncidentUpdate, Merge, NewAssignment,
+};
+use pd_wire::rest::note::NoteCreate;
+use pd_wire::rest::page::PageCreate;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::responder::{NewTarget, RequestCreate, RequestReply};
+use pd_wire::rest::schedule::{Override, OverrideCreate, OverridesCreate};
+use pd_wire::rest::shifts::{CoverCreate, HandoffNoteUpdate};
+use pd_wire::rest::status_update::StatusUpdateCreate;
+use pd_wire::rest::undo::Undo;
+
+use super::{BACKOFF, explain};
+use crate::message::{Message, Outcome, Receipt};
+use crate::model::Incident;
+use crate::model::action_queue::{Operation, QueuedAction, Target};
+use crate::model::form::{Choice, ChoiceKind};
+use crate::model::incident::Responder;
+use crate::model::oncall_data::Shift;
+use crate::model::overview::CoverRequest;
+use crate::model::read::Reference;
+use crate::text::{clean, count};
+
+pub(crate) async fn send_action(client: Client, ids: SharedIds, act: QueuedAction) -> Message {
+    let outcome = match perform(&client, &act).await {
+        Ok(receipt) => Outcome::Done(receipt),
+        Err(error) if error.is_unavailable() => {
+            let again_in = BACKOFF.after(act.tries).next_pause(&*ids);
+            Outcome::Unreachable { reason: error.to_string(), again_in }
+        }
+        Err(error) => Outcome::Failed(explain(&error)),
+    };
+    Message::ActionResult { ticket: act.ticket, outcome }
+}
+
+/// Every request carries the action's idempotency key, so a retry has no further effect.
+async fn perform(client: &Client, act: &QueuedAction) -> Result<Receipt, Error> {
+    let key = act.key.clone();
+    let incident_id = act.targets.first().map_or("", |target| target.id.as_str());
+    let references = || act.targets.iter().map(|target| ReferenceInput::incident(&target.id)).collect();
+    match &act.action {
+        Operation::Acknowledge
+        | Operation::Resolve
+        | Operation::Escalate
+        | Operation::AssignUsers(_)
+        | Operation::AssignPolicy(_)
+        | Operation::SetPriority(_)
+        | Operation::SetLead(_)
+        | Operation::SetBridge(_)
+        | Operation::Rename(_) => {
+            let updates = act.targets.iter().map(|target| incident_update(&act.action, target)).collect();
+            let changed = client.page(&endpoints::UPDATE_INCIDENTS.send(Many(updates)).with_key(key)).await?;
+            Ok(incidents(changed.iter().map(|incident| &**incident)))
+        }
+        Operation::Snooze(seconds) => {
+            let snooze =
+                BulkSnooze { duration: *seconds, until: None, incidents: references(), if_open: true };
+            let changed = client.page(&endpoints::SNOOZE_INCIDENTS.send(snooze).with_key(key)).await?;
+            Ok(incidents(changed.iter().map(|incident| &**incident)))
+        }
+        Operation::Merge(into) => {
+            let call = endpoints::MERGE_INCIDENTS.send_to(&into.id, Merge { source_incidents: references() });
+            Ok(incidents([&*client.one(&call.with_key(key)).await?]))
+        }
+        Operation::Note(content) => note(client, act, content).await.map(|()| Receipt::Notes),
+        Operation::Undo => undo(client, act).await.map(Receipt::Undone),
+        Operation::StatusUpdate(message) => {
+            let update = StatusUpdateCreate { message: message.clone(), subject: None };
+            let call = endpoints::CREATE_STATUS_UPDATE.send_to(incident_id, update);
+            Ok(Receipt::StatusUpdate(client.one(&call.with_key(key)).await?.into_inner().recipients))
+        }
+        Operation::RequestResponders { responders, message, .. } => {
+            request_responders(client, key, incident_id, responders, message).await
+        }
+        Operation::Reply { joins } => {
+            let reply = RequestReply { state: if *joins { "joined" } else { "declined" }.to_owned() };
+            // The response is the incident's latest request, which may be someone else's.
+            client
+                .call(&endpoints::ANSWER_RESPONDER_REQUEST.send_to(incident_id, reply).with_key(key))
+                .await?;
+            Ok(Receipt::Replied { joins: *joins })
+        }
+        Operation::Page { target, message } => page(client, key, target, message).await,
+        Operation::Override { schedule, user_id, seconds } => {
+            create_override(client, act, schedule, user_id, Duration::from_secs(*seconds)).await
+        }
+        Operation::RequestCover { schedule, note } => {
+            let schedule = ReferenceInput::new(Kind::Schedule, &schedule.id);
+            let request =
+                CoverCreate { schedule, user: None, within: None, ask: Vec::new(), note: note.clone() };
+            let cover = client.one(&endpoints::REQUEST_COVER.send(One(request)).with_key(key)).await?;
+            Ok(Receipt::CoverRequested(CoverRequest::read(&cover)))
+        }
+        Operation::AcceptCover(request) => {
+            let effect = client.one(&endpoints::ACCEPT_COVER.call_at(&request.id).with_key(key)).await?;
+            Ok(Receipt::CoverAccepted(effect.into_inner()))
+        }
+        Operation::SetHandoffNote { schedule, text } => {
+            let note = One(HandoffNoteUpdate { text: text.clone() });
+            let handoff =
+                client.one(&endpoints::SET_HANDOFF_NOTE.send_to(&schedule.id, note).with_key(key)).await?;
+            Ok(Receipt::HandoffNote {
+                schedule: clean(handoff.schedule.name()),
+                is_set: handoff.note.is_some(),
+            })
+        }
+    }
+}
+
+fn incidents<'a>(changed: impl IntoIterator<Item = &'a wire::Incident>) -> Receipt {
+    Receipt::Incidents(changed.into_iter().filter_map(|incident| Incident::read(incident, None)).collect())
+}
+
+fn incident_update(operation: &Operation, target: &Target) -> IncidentUpdate {
+    let mut update = IncidentUpdate {
+        id: Some(target.id.clone()),
+        kind: Some("incident_reference".to_owned()),
+        // Skips incidents that are resolved by now, instead of rejecting the whole request.
+        if_open: matches!(operation, Operation::Acknowledge | Operation::Resolve),
+        ..IncidentUpdate::default()
+    };
+    let user = |user: &Reference| ReferenceInput::new(Kind::User, &user.id);
+    match operation {
+        Operation::Acknowledge => update.status = Some(IncidentStatus::Acknowledged),
+        Operation::Resolve => update.status = Some(IncidentStatus::Resolved),
+        Operation::Escalate => update.escalation_level = Some(target.level.saturating_add(1)),
+        Operation::AssignUsers(users) => {
+            update.assignments =
+                Some(users.iter().map(|assignee| NewAssignment { assignee: user(assignee) }).collect());
+        }
+        Operation::AssignPolicy(policy) => {
+            update.escalation_policy = Some(ReferenceInput::new(Kind::Policy, &policy.id))
+        }
+        Operation::SetPriority(priority) => {
+            update.priority =
+                Some(priority.as_ref().map(|priority| ReferenceInput::new(Kind::Priority, &priority.id)));
+        }
+        Operation::SetLead(lead) => update.lead = Some(lead.as_ref().map(user)),
+        Operation::SetBridge(bridge) => update.conference_bridge = Some(bridge.clone()),
+        Operation::Rename(title) => update.title = Some(title.clone()),
+        _ => {}
+    }
+    update
+}
+
+/// For a choice that can be paged.
+fn target_reference(choice: &Choice) -> ReferenceInput {
+    let kind = match choice.kind {
+        ChoiceKind::Team => Kind::Team,
+        ChoiceKind::Service => Kind::Service,
+        ChoiceKind::Policy => Kind::Policy,
+        _ => Kind::User,
+    };
+    ReferenceInput::new(kind, &choice.reference.id)
+}
+
+async fn request_responders(
+    client: &Client,
+    key: String,
+    incident_id: &str,
+    responders: &[Choice],
+    message: &str,
+) -> Result<Receipt, Error> {
+    let targets =
+        responders.iter().map(|choice| NewTarget { responder_request_target: target_reference(choice) });
+    let request = RequestCreate {
+        requester_id: None,
+        message: Some(message.to_owned()),
+        responder_request_targets: targets.collect(),
+    };
+    let sent = client.one(&endpoints::REQUEST_RESPONDERS.send_to(incident_id, request).with_key(key)).await?;
+    let targets = sent.responder_request_targets.iter().map(|target| &target.responder_request_target);
+    let responders = targets.flat_map(|target| &target.incidents_responders).map(Responder::read).collect();
+    // The request has succeeded, so a failed lookup only shortens the message.
+    let summary = client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(incident_id)).await.ok();
+    Ok(Receipt::Responders {
+        responders,
+        recipients: summary.map(|summary| summary.into_inner().page_recipients),
+    })
+}
+
+async fn page(client: &Client, key: String, target: &Choice, message: &str) -> Result<Receipt, Error> {
+    let page = PageCreate {
+        target: target_reference(target),
+        message: message.to_owned(),
+        details: None,
+        urgency: None,
+        priority: None,
+        service: None,
+    };
+    let sent = client.one(&endpoints::SEND_PAGE.send(One(page)).with_key(key)).await?.into_inner();
+    let incident = Incident::read(&sent.incident, None).ok_or_else(|| Error::InvalidResponse {
+        url: "/pages".to_owned(),
+        reason: "it names no incident".to_owned(),
+    })?;
+    Ok(Receipt::Page { incident: Box::new(incident), recipients: sent.recipients })
+}
+
+async fn create_override(
+    client: &Client,
+    act: &QueuedAction,
+    schedule: &Reference,
+    user_id: &str,
+    length: Duration,
+) -> Result<Receipt, Error> {
+    // From the time of the key press, so that every retry sends the same body.
+    let start = act.asked_at;
+    let end = start.plus(length);
+    let user = ReferenceInput::new(Kind::User, user_id);
+    let new = OverridesCreate {
+        one: Some(OverrideCreate { start: start.to_iso(), end: end.to_iso(), user }),
+        many: None,
+    };
+    // PagerDuty and older servers have no previews. If the override is invalid, creating it reports why.
+    let preview = client.one(&endpoints::PREVIEW_OVERRIDES.send_to(&schedule.id, new.clone())).await;
+    let warnings = preview.iter().flat_map(|effect| &effect.warnings).map(|warning| clean(warning)).collect();
+    let request =
+        Request::from(&endpoints::CREATE_OVERRIDES.send_to(&schedule.id, new).with_key(act.key.clone()));
+    let created = client.one_at::<Override>(&request, "override").await?;
+    let shift = Shift {
+        start: Timestamp::parse(&created.start).unwrap_or(start),
+        end: Timestamp::parse(&created.end).unwrap_or(end),
+        user: Reference::of(&created.user),
+    };
+    Ok(Receipt::Override { schedule: schedule.name.clone(), shift, warnings })
+}
+
+/// Adds the same note to each incident.
+async fn note(client: &Client, act: &QueuedAction, content: &str) -> Result<(), Error> {
+    let body = One(NoteCreate { content: content.to_owned() });
+    for target in &act.targets {
+        let request = endpoints::CREATE_NOTE.send_to(&target.id, body.clone());
+        client.call(&request.with_key(format!("{}-{}", act.key, target.number))).await?;
+    }
+    Ok(())
+}
+
+/// Undoes the last action; returns what the server did.
+async fn undo(client: &Client, act: &QueuedAction) -> Result<String, Error> {
+    let request = endpoints::UNDO.call().with_key(act.key.clone());
+    let undo = client.one::<Undo>(&request).await?;
+    Ok(undone(&undo))
+}
+
+/// `undid the acknowledgment of #12, #13`, and which incidents were left as they are, with the reason.
+fn undone(undo: &Undo) -> String {
+    let action = clean(&pd_wire::rest::undo::action_noun(&undo.action));
+    let restored: Vec<_> = undo.incidents.iter().map(|incident| short(incident.name())).collect();
+    let of = match restored.len() {
+        0 => String::new(),
+        1..=3 => format!(" of {}", restored.join(", ")),
+        many => format!(" of {}", count(many, "incident")),
+    };
+    let left: Vec<_> = undo
+        .left
+        .iter()
+        .map(|left| format!("{} unchanged: {}", short(left.incident.name()), clean(&left.reason)))
+        .collect();
+    let left = match left.as_slice() {
+        [] => String::new(),
+        [one] => format!("; left {one}"),
+        [one, rest @ ..] => format!("; left {one}; and {} more", rest.len()),
+    };
+    if restored.is_empty() && !left.is_empty() {
+        return format!("nothing undone{left}");
+    }
+    format!("undid the {action}{of}{left}")
+}
+
+/// `#12` of `[#12] disk full`.
+fn short(summary: &str) -> String {
+    clean(summary.strip_prefix('[').and_then(|rest| rest.split(']').next()).unwrap_or(summary))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn says_what_an_undo_came_to() {
+        let incident = |n: u64| json!({"summary": format!("[#{n}] disk full")});
+        let left = |n| json!({"incident": incident(n), "reason": "bob has acted on it since"});
+        for (incidents, left, expected) in [
+            (vec![incident(1), incident(2)], vec![], "undid the acknowledgment of #1, #2"),
+            (vec![incident(1); 5], vec![], "undid the acknowledgment of 5 incidents"),
+            (
+                vec![incident(1)],
+                vec![left(2)],
+                "undid the acknowledgment of #1; left #2 unchanged: bob has acted on it since",
+            ),
+            (
+                vec![],
+                vec![left(2), left(3)],
+                "nothing undone; left #2 unchanged: bob has acted on it since; and 1 more",
+            ),
+        ] {
+            let undo = json!({"action": "acknowledge", "incidents": incidents, "left": left});
+            assert_eq!(undone(&crate::tests::wire(&undo)), expected);
+        }
+    }
+}

@@ -1,0 +1,267 @@
+//! The dialogs for coordinating a response, and the messages that report their results.
+
+use super::*;
+use crate::message::Hint;
+use crate::model::Operation;
+use crate::model::form::TextPurpose;
+use crate::model::incident::Responder;
+
+/// Completes the one action that was sent.
+fn complete(world: &mut World, receipt: Receipt) -> Operation {
+    let act = world.acts().remove(0);
+    world.happen(Message::ActionResult { ticket: act.ticket, outcome: Outcome::Done(receipt) });
+    act.action
+}
+
+/// Incident 5 as the server returns it, with these fields replaced.
+fn changed(fields: Value) -> Receipt {
+    let mut value = some().remove(4);
+    for (name, field) in fields.as_object().unwrap() {
+        value["incident"][name] = field.clone();
+    }
+    Receipt::Incidents(vec![read(&value)])
+}
+
+fn users(world: &mut World) -> &mut World {
+    world.offer(&[(ChoiceKind::User, "bob"), (ChoiceKind::User, "ann"), (ChoiceKind::User, "carol")])
+}
+
+fn pending(name: &str) -> Value {
+    let user = json!({"id": format!("P{}", name.to_uppercase()), "summary": name});
+    json!({"state": "pending", "user": user, "requester": {"summary": "dan"}, "message": "check the replica"})
+}
+
+#[test]
+fn priority_is_set_and_removed() {
+    let mut world = World::new(80, 24);
+    let priorities = [(ChoiceKind::Priority, "P1"), (ChoiceKind::Priority, "P2")];
+    world.press("p2").offer(&priorities).press("<enter>");
+    let sent = complete(&mut world, changed(json!({"priority": {"name": "P2"}})));
+    assert_eq!(sent, Operation::SetPriority(Some(named("P2"))));
+    world.sees("set the priority of #5 to P2");
+    world.press("p").offer(&priorities).press("none<enter>");
+    assert_eq!(complete(&mut world, changed(json!({}))), Operation::SetPriority(None));
+    world.sees("removed the priority of #5");
+}
+
+#[test]
+fn lead_defaults_to_the_user_and_is_checked_in_the_result() {
+    let bob = json!({"id": "PBOB", "summary": "bob"});
+    for (fields, message) in [
+        (json!({"lead": {"summary": "ann"}}), "ann is the lead of #5"),
+        (
+            json!({"lead": bob, "incidents_responders": [pending("bob")]}),
+            "has not accepted the responder request",
+        ),
+        (json!({}), "! #5 has no lead; this server does not support incident leads"),
+    ] {
+        let mut world = World::new(100, 24);
+        users(world.press("L")).press("<enter>");
+        assert_eq!(complete(&mut world, changed(fields)), Operation::SetLead(Some(named("ann"))));
+        world.sees(message);
+    }
+}
+
+#[test]
+fn bridge_is_validated_before_it_is_sent() {
+    let mut world = World::new(80, 24);
+    world.press("bthe big room<enter>").sees("is not a URL or a phone number");
+    world.press("<ctrl-u>meet.example.org/x<enter>");
+    let sent = complete(
+        &mut world,
+        changed(json!({"conference_bridge": {"conference_url": "https://meet.example.org/x"}})),
+    );
+    assert!(matches!(sent, Operation::SetBridge(Some(_))));
+    world.sees("bridge for #5: https://meet.example.org/x");
+}
+
+#[test]
+fn rename_starts_from_the_title() {
+    let mut world = World::new(80, 24);
+    world.press("jt in the EU<enter>");
+    assert_eq!(world.acts()[0].action, Operation::Rename("checkout is returning 500s in the EU".into()));
+    world.press("t<ctrl-u><enter>").sees("the title cannot be empty");
+}
+
+#[test]
+fn status_update_names_its_recipients_or_warns() {
+    let recipient = |name: &str| json!({"user": {"summary": name}, "destinations": [{"channel": "email", "address": format!("{name}@example.org")}]});
+    for (recipients, message) in [
+        (
+            Some(json!({"users": [recipient("sue"), recipient("tom")], "team_channels": ["ops"]})),
+            "tom@example.org)",
+        ),
+        (Some(json!({})), "! posted a status update on #5; nobody was notified"),
+        (
+            Some(json!({"team_channels": ["ops"], "unreachable_users": [{"summary": "sue"}]})),
+            "method for sue",
+        ),
+        (None, " posted a status update on #5  "),
+    ] {
+        let mut world = World::new(80, 24);
+        world.press("u<enter>").sees("the message cannot be empty");
+        world.press("rolling back<enter>");
+        let sent = complete(&mut world, Receipt::StatusUpdate(recipients.as_ref().map(wire)));
+        assert_eq!(sent, Operation::StatusUpdate("rolling back".into()));
+        world.sees(message);
+    }
+}
+
+#[test]
+fn rejected_status_update_keeps_its_text() {
+    let mut world = World::new(80, 24);
+    world.press("urolling back<enter>");
+    let ticket = world.acts().remove(0).ticket;
+    world.happen(Message::ActionResult { ticket, outcome: Outcome::Failed("too many updates".into()) });
+    world.sees("too many updates");
+    world.press(" now<enter>");
+    assert_eq!(world.acts()[0].action, Operation::StatusUpdate("rolling back now".into()));
+}
+
+#[test]
+fn status_update_shows_its_audience_before_it_is_sent() {
+    let mut world = World::new(80, 24);
+    let Some(Command::Hint(purpose)) = world.press("u").commands.pop() else { panic!("no request") };
+    world.happen(Message::Hint { purpose, hint: Hint::Audience(wire(&json!({"team_channels": ["ops"]}))) });
+    world.happen(Message::Paste("We found the cause and are rolling back. ".repeat(6)));
+    insta::assert_snapshot!("update_80x24", world.screen());
+}
+
+#[test]
+fn responders_are_requested_together() {
+    let mut world = World::new(120, 24);
+    users(world.press("i")).press("bob<tab>car<tab><enter>");
+    world.sees("ask bob, carol to help with #5");
+    world.press("<enter>");
+    let asked = |names: &[&str]| {
+        let recipients = json!({
+            "users": [{"user": pending("bob")["user"], "destinations": [{"channel": "SMS", "address": "+1 555 0100"}]}],
+            "unreachable_users": [pending("carol")["user"], pending("dan")["user"]],
+        });
+        Receipt::Responders {
+            responders: names.iter().map(|name| Responder::read(&wire(&pending(name)))).collect(),
+            recipients: Some(wire(&recipients)),
+        }
+    };
+    complete(&mut world, asked(&["bob", "carol"]));
+    world.sees("asked bob, carol to help with #5; paging bob (SMS +1 555 0100)");
+    world.sees("no working contact method for carol ");
+
+    let mut value = some().remove(4);
+    value["incident"]["incidents_responders"] = json!([pending("bob")]);
+    world.change(event("incident", &value));
+    users(world.press("i")).press("<enter><enter>");
+    complete(&mut world, asked(&["bob"]));
+    world.sees("nobody was paged");
+}
+
+#[test]
+fn responder_request_is_announced_and_answered() {
+    for (key, joins, message) in
+        [("J", true, "joined #2 as a responder"), ("D", false, "declined to help with #2")]
+    {
+        let mut world = World::new(80, 24);
+        world.press(key).sees("you have no responder request");
+        let mut value = some().remove(1);
+        value["incident"]["incidents_responders"] = json!([pending("ann")]);
+        world.change(event("incident", &value));
+        world.sees("dan needs you on #2: check the replica (J join, D decline)");
+        assert_eq!(complete(world.press(key), Receipt::Replied { joins }), Operation::Reply { joins });
+        world.sees(message);
+        world.change(event("incident", &some()[1]));
+        world.sees_not("needs you");
+    }
+}
+
+#[test]
+fn page_warns_if_the_person_cannot_be_reached() {
+    let mut world = World::new(160, 24);
+    users(world.press("3P")).press("bob<enter>the replica is stuck<enter>");
+    let incident = Box::new(read(&incident(6, "triggered", "high", "x", "database", "carol", 0)));
+    let recipients =
+        wire(&json!({"users": [{"user": {"summary": "carol"}, "destinations": [{"channel": "SMS"}]}]}));
+    complete(&mut world, Receipt::Page { incident, recipients });
+    world.sees("! opened #6 on service database; paging carol (SMS); bob cannot be reached");
+}
+
+#[test]
+fn shift_actions_ask_for_a_schedule() {
+    let schedule = || named("primary");
+    for (key, rest, expected) in [
+        (
+            "O",
+            "90m<enter>",
+            Operation::Override { schedule: schedule(), user_id: "PANN".into(), seconds: 5400 },
+        ),
+        ("c", "dentist<enter>", Operation::RequestCover { schedule: schedule(), note: "dentist".into() }),
+        (
+            "N",
+            "all quiet<enter>",
+            Operation::SetHandoffNote { schedule: schedule(), text: "all quiet".into() },
+        ),
+    ] {
+        let mut world = World::new(80, 24);
+        world.press(key).offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>").press(rest);
+        assert_eq!(world.acts()[0].action, expected);
+    }
+}
+
+#[test]
+fn removing_a_handoff_note_needs_confirmation() {
+    let mut world = World::new(80, 24);
+    world.press("N").offer(&[(ChoiceKind::Schedule, "primary")]).press("<enter>");
+    let note =
+        crate::model::incident::Post { author: "bob".into(), at: NOW, text: "db-2 is rebuilding".into() };
+    world.happen(Message::Hint {
+        purpose: TextPurpose::HandoffNote(named("primary")),
+        hint: Hint::HandoffNote(Some(note)),
+    });
+    world.sees("Replaces the note from bob (12:01): db-2 is rebuilding");
+    world.press("<enter>").sees("remove the handoff note for primary?");
+    assert!(world.acts().is_empty());
+}
+
+#[test]
+fn late_choices_do_not_fill_another_dialog() {
+    let mut world = World::new(80, 24);
+    world.press("p<esc>C");
+    let priorities = vec![Choice::new(ChoiceKind::Priority, named("P1"))];
+    world.happen(Message::Choices { kinds: &[ChoiceKind::Priority], result: Ok(priorities) });
+    world.sees_not("P1");
+    world.offer(&[]).sees("there are no open cover requests");
+}
+
+#[test]
+fn postmortem_is_viewed_and_saved_even_if_read_only() {
+    let mut world = World::new(80, 24);
+    world.model.settings.read_only = true;
+    world.press("w");
+    let markdown = format!("# Postmortem\n{}## Root cause", "line\n".repeat(50));
+    world.happen(Message::Postmortem { number: 5, result: Ok(markdown.clone()) });
+    world.sees("# Postmortem");
+    world.press("G").sees("## Root cause");
+    assert_eq!(world.press("w").commands.pop(), Some(Command::SavePostmortem { number: 5, markdown }));
+}
+
+#[test]
+fn existing_actions_report_the_result() {
+    let carol = json!([{"assignee": {"id": "PCAROL", "summary": "carol"}}]);
+    for (keys, fields, message) in [
+        ("a", json!({"status": "resolved"}), "#5: already resolved, nothing changed  "),
+        (
+            "ee",
+            json!({"current_escalation_level": 3, "assignments": carol}),
+            "escalated #5 to level 3; paging carol",
+        ),
+        ("ee", json!({"current_escalation_level": 2}), "! escalated #5 to level 2; nobody was paged"),
+        (
+            "s<enter>",
+            json!({"status": "acknowledged", "snoozed_until": "2026-01-05T12:16:00Z"}),
+            "snoozed #5 until 12:16",
+        ),
+    ] {
+        let mut world = World::new(80, 24);
+        complete(world.press(keys), changed(fields));
+        world.sees(message);
+    }
+}

@@ -1,0 +1,104 @@
+//! Lines above the list for things that need attention: a database outage, a responder request, a handoff, a cover request.
+
+use ratatui::Frame;
+use ratatui::layout::Rect;
+use ratatui::text::{Line, Span};
+
+use super::cells::{key_hint, put};
+use crate::keys::Action;
+use crate::model::Model;
+use crate::text::{clean, count, cut, width};
+
+const OUTAGE_LABEL: &str = "OUTAGE";
+const BUFFERED_ALERTS_SHOWN: usize = 5;
+
+pub(super) struct Announcement {
+    label: &'static str,
+    text: String,
+    /// Never cut off, unlike the text.
+    keys: String,
+}
+
+pub(super) fn lines(model: &Model) -> Vec<Announcement> {
+    let mut lines = outage(model).unwrap_or_default();
+    if model.shows_list() {
+        lines.extend([responder_request(model), handoff(model), cover_request(model)].into_iter().flatten());
+    }
+    lines
+}
+
+/// The banner on every screen. The list also gets the buffered alerts, which are not incidents yet.
+fn outage(model: &Model) -> Option<Vec<Announcement>> {
+    let process = &model.data.status.as_ref()?.process;
+    let buffer = process.buffer.as_ref()?;
+    let line = |label, text: String| Announcement { label, text: clean(&text), keys: String::new() };
+    let mut lines = vec![line(OUTAGE_LABEL, buffer.banner(&process.node)?)];
+    if !model.shows_list() {
+        return Some(lines);
+    }
+    for alert in buffer.alerts.iter().take(BUFFERED_ALERTS_SHOWN) {
+        lines.push(line("alert", format!("{} ({}, {})", alert.title, alert.service, alert.status)));
+    }
+    let more = buffer.alerts.len().saturating_sub(BUFFERED_ALERTS_SHOWN) as u64 + buffer.more_alerts;
+    if more > 0 {
+        lines.push(line("", format!("and {more} more; run `pd status` for a longer list")));
+    }
+    Some(lines)
+}
+
+fn responder_request(model: &Model) -> Option<Announcement> {
+    // The keys act on the incident under the cursor if that has a request too.
+    let current = model.current().filter(|incident| model.data.requests.contains(&incident.number));
+    let incident = current.or(model.data.first_request())?;
+    let request = incident.responder(model.data.me())?;
+    let message = if request.message.is_empty() { &incident.title } else { &request.message };
+    Some(Announcement {
+        label: "request",
+        text: format!("{} needs you on #{}: {message}", request.requester, incident.number),
+        keys: reply_keys(model),
+    })
+}
+
+/// `J join, D decline`
+pub(super) fn reply_keys(model: &Model) -> String {
+    let join = key_hint(&model.settings, Action::Join, "join");
+    format!("{join}, {}", key_hint(&model.settings, Action::Decline, "decline"))
+}
+
+/// Shown until the user has opened the screen that has all of it.
+fn handoff(model: &Model) -> Option<Announcement> {
+    let overview = model.overview.get().filter(|_| model.overview.has_unseen_handoff())?;
+    let mut parts = Vec::new();
+    if !overview.handed_over.is_empty() {
+        parts.push(count(overview.handed_over.len(), "incident"));
+    }
+    if let Some(note) = overview.handoff_notes().next() {
+        parts.push(format!("note from {}: {}", note.author, clean(&note.text)));
+    }
+    let keys = key_hint(&model.settings, Action::Me, "to read");
+    (!parts.is_empty()).then(|| Announcement { label: "handoff", text: parts.join("; "), keys })
+}
+
+fn cover_request(model: &Model) -> Option<Announcement> {
+    let mut requests = model.overview.get()?.cover_requests.iter();
+    let request = requests.find(|request| Some(request.user.id.as_str()) != model.data.me())?;
+    Some(Announcement {
+        label: "cover",
+        text: format!("{}, {}", request.reference().name, model.settings.period(request.period, model.now)),
+        keys: key_hint(&model.settings, Action::AcceptCover, "to accept"),
+    })
+}
+
+pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, area: Rect) {
+    let theme = &model.settings.theme;
+    for (row, announcement) in (0..area.height).zip(lines(model)) {
+        let label = format!(" {:<7}  ", announcement.label);
+        let keys =
+            if announcement.keys.is_empty() { String::new() } else { format!(" ({})", announcement.keys) };
+        let text =
+            cut(&announcement.text, usize::from(area.width).saturating_sub(width(&label) + width(&keys)));
+        let label_style = if announcement.label == OUTAGE_LABEL { theme.bad } else { theme.key };
+        let spans = vec![Span::styled(label, label_style), Span::raw(text), Span::styled(keys, theme.key)];
+        put(frame.buffer_mut(), area, row, &Line::from(spans));
+    }
+}

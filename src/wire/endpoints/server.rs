@@ -1,0 +1,92 @@
+//! The server itself, its configuration as a whole, and its account.
+
+use std::time::Duration;
+
+use pd_base::access::Access::{Administer, Configure, Observe};
+use serde_json::Value;
+
+use crate::configuration::Configuration;
+use crate::configuration::{Apply, Plan};
+use crate::endpoint::BodyLimit::File;
+use crate::endpoint::{Endpoint, Id, Ids, extension, standard};
+use crate::param::*;
+use crate::rest::audit::Records;
+use crate::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
+use crate::rest::drill::{Drill, DrillKind, NewDrill};
+use crate::rest::envelope::{Many, One, Paged};
+use crate::rest::mail_relay::MailRelay;
+use crate::rest::priority::Priority;
+use crate::status::{Format, Health, Status};
+use crate::stream::EventStream;
+
+pub const GET_HEALTH: Endpoint<(), (), Health> =
+    extension("GET /health", Observe, "Check health").query(&[CHECK]).public().fails_with::<Health>();
+pub const GET_OPENAPI: Endpoint<(), (), Value> =
+    extension("GET /openapi.json", Observe, "Get the OpenAPI document").public();
+pub const GET_STATUS: Endpoint<(), (), One<Status>> =
+    extension("GET /status", Observe, "Get the server status");
+pub const SET_FORMAT: Endpoint<(), One<Format>, One<Format>> =
+    extension("PUT /format", Administer, "Enable a storage format");
+pub const STREAM_CHANGES: Endpoint<(), (), EventStream> = extension("GET /stream", Observe, "Stream changes");
+pub const LIST_AUDIT_RECORDS: Endpoint<(), (), Records> =
+    standard("GET /audit/records", Administer, "List audit records").query(&[
+        SINCE,
+        UNTIL,
+        ACTIONS,
+        RESOURCE_TYPES,
+        CURSOR,
+        LIMIT,
+    ]);
+pub const LIST_MAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
+    extension("GET /mail_relays", Observe, "List mail relays");
+/// Only for admins, because it opens connections and reveals how email is sent.
+pub const TEST_MAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
+    extension("POST /mail_relays/test", Administer, "Test mail relays");
+
+pub const EXPORT_CONFIGURATION: Endpoint<(), (), One<Configuration>> =
+    extension("GET /configuration", Observe, "Export the configuration").slow();
+/// Fails as the deletion would. It is not a parameter of `DELETE`, which a server that ignored it would carry out.
+pub const CHECK_DELETION: Endpoint<Ids, (), ()> =
+    extension("GET /deletion_checks/{collection}/{id}", Observe, "Check that an object can be deleted")
+        .slow();
+/// Repeatable, because finished changes are skipped.
+pub const APPLY: Endpoint<(), Apply, One<Plan>> =
+    extension("POST /configuration", Administer, "Apply a configuration")
+        .limit(File)
+        .budget(Duration::MAX)
+        .repeatable();
+pub const APPLY_ON_CALL: Endpoint<(), Apply, One<Plan>> =
+    extension("POST /configuration/on_call", Configure, "Apply on-call configuration")
+        .limit(File)
+        .budget(Duration::MAX)
+        .repeatable();
+pub const APPLY_WITHOUT_USERS: Endpoint<(), Apply, One<Plan>> =
+    extension("POST /configuration/without_users", Configure, "Apply a configuration without users")
+        .limit(File)
+        .budget(Duration::MAX)
+        .repeatable();
+
+pub const LIST_DRILLS: Endpoint<(), (), Many<Drill>> = extension("GET /drills", Observe, "List drills");
+pub const LIST_DRILL_KINDS: Endpoint<(), (), Many<DrillKind>> =
+    extension("GET /drills/kinds", Observe, "List drill kinds");
+pub const START_DRILL: Endpoint<(), One<NewDrill>, One<Drill>> =
+    extension("POST /drills", Administer, "Start a drill").status(201);
+pub const GET_DRILL: Endpoint<Id, (), One<Drill>> = extension("GET /drills/{id}", Observe, "Get a drill");
+pub const STOP_DRILL: Endpoint<Id, (), One<Drill>> =
+    extension("PUT /drills/{id}/stop", Administer, "Stop a drill");
+
+pub const LIST_ABILITIES: Endpoint<(), (), Abilities> = standard("GET /abilities", Observe, "List abilities");
+pub const TEST_ABILITY: Endpoint<Id, (), ()> = standard("GET /abilities/{name}", Observe, "Test an ability");
+pub const LIST_LICENSES: Endpoint<(), (), Many<License>> =
+    standard("GET /licenses", Observe, "List licenses");
+pub const LIST_LICENSE_ALLOCATIONS: Endpoint<(), (), Paged<LicenseAllocation>> =
+    standard("GET /license_allocations", Observe, "List license allocations");
+pub const GET_USER_LICENSE: Endpoint<Id, (), One<License>> =
+    standard("GET /users/{id}/license", Observe, "Get a user license");
+pub const LIST_PRIORITIES: Endpoint<(), (), Paged<Priority>> =
+    standard("GET /priorities", Observe, "List priorities");
+pub const GET_PRIORITY: Endpoint<Id, (), One<Priority>> =
+    extension("GET /priorities/{id}", Observe, "Get a priority");
+pub const LIST_VENDORS: Endpoint<(), (), Paged<Vendor>> =
+    standard("GET /vendors", Observe, "List vendors").query(&[QUERY]);
+pub const GET_VENDOR: Endpoint<Id, (), One<Vendor>> = standard("GET /vendors/{id}", Observe, "Get a vendor");
