@@ -77,6 +77,7 @@ fn page_ann(state: &mut State) -> (IncidentNumber, [Answer; 2]) {
         incident_key: None,
         assignees: vec![ann],
         policy: None,
+        conference_bridge: None,
     };
     let CommandOutput::Incident(number) = submit(state, Operation::CreateIncident(Box::new(incident))) else {
         panic!("no incident was opened")

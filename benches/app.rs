@@ -19,7 +19,8 @@ use serde_json::json;
 
 const INCIDENTS: u64 = 10_000;
 const SCREEN_MAX: Duration = Duration::from_millis(50);
-const SCREENS: &str = "/app/ /app/incidents /app/incidents?q=disk+77 /app/incidents/5000 /app/on_call /app/page /app/services \
+const SCREENS: &str = "/app/ /app/incidents /app/incidents?q=disk+77 /app/incidents?of=me /app/incidents?priority=P1 \
+    /app/incidents/5000 /app/on_call /app/page /app/services \
     /app/policies /app/check /app/reports /app/reports?of=services /app/reports?of=noise /app/reports?of=promise /app/me";
 const APPS: u32 = 200;
 /// As the script does it.

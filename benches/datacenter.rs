@@ -4,6 +4,7 @@
 //! scenario; all of them by default. `--rate` is the number of events per second for each server. `--drills SECONDS`
 //! runs each drill of `pd drill` for so long instead, and prints its report. `--store postgres` runs two servers on three
 //! nodes of Patroni instead: a server is killed, the primary is switched over, and then its node is killed.
+//! `--buffer` turns the outage buffer on.
 //! The exit code is 1 if anything was lost or repeated, or a bound was exceeded, and 2 if a scenario is unknown.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
@@ -40,8 +41,13 @@ fn main() -> ExitCode {
         asleep: seconds("--asleep", 60),
         after: Duration::from_secs(10),
     };
+    let config = if arguments.iter().any(|argument| argument == "--buffer") {
+        "[buffer]\nenabled = true\n"
+    } else {
+        ""
+    };
     if arguments.windows(2).any(|two| two == ["--store", "postgres"]) {
-        return on_patroni(&pace);
+        return on_patroni(&pace, config);
     }
     let cluster = match Cluster::start(Speed::Work) {
         Ok(cluster) => cluster,
@@ -50,7 +56,7 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let mut installation = Installation::start(&cluster);
+    let mut installation = Installation::start_configured(&cluster, config);
     let mut held = true;
     if let lasts @ 1.. = number("--drills", 0) {
         return drills(&installation, lasts);
@@ -76,9 +82,9 @@ fn report(figures: &Figures, installation: &Installation) -> bool {
     broken.is_empty()
 }
 
-fn on_patroni(pace: &Pace) -> ExitCode {
+fn on_patroni(pace: &Pace, config: &str) -> ExitCode {
     let patroni = Patroni::start();
-    let mut installation = Installation::on_postgres(&patroni.new_url(), "");
+    let mut installation = Installation::on_postgres(&patroni.new_url(), config);
     let figures = [
         on_postgres::kill_server(&mut installation, pace),
         on_postgres::interrupt_database(&mut installation, "switchover", pace, || patroni.switch_over()),
@@ -116,7 +122,9 @@ fn named_scenarios(arguments: &[String]) -> Result<Vec<Failure>, &str> {
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
         if word.starts_with("--") {
-            words.next();
+            if word != "--buffer" {
+                words.next();
+            }
             continue;
         }
         let found = Failure::ALL.into_iter().find(|failure| failure.name() == word);

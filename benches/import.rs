@@ -24,7 +24,7 @@ fn interrupted(kind: &str, source: &Source) -> Rig {
     let command =
         format!("echo secret | pd import {kind} --from {} --from-token-file - --retry 5s 2>&1", source.url);
     source.traffic.lock().unwrap().breaks_after = Some(700);
-    assert!(String::from_utf8_lossy(&rig.shell(&command).stdout).contains("goes on where"));
+    assert!(String::from_utf8_lossy(&rig.shell(&command).stdout).contains("again to resume the import"));
     source.traffic.lock().unwrap().breaks_after = None;
     twice(&rig, kind, &command);
     println!("{kind}: {} responses for one import", source.traffic.lock().unwrap().answered.len() / 2);
@@ -48,7 +48,7 @@ fn twice(rig: &Rig, kind: &str, command: &str) {
         );
         // The doubles have alerts whose routing differs on purpose.
         let shifts_differ =
-            said.lines().any(|line| line.contains(" there, ") && !line.contains(", such as `"));
+            said.lines().any(|line| line.contains(" in the source, ") && !line.contains(", such as `"));
         assert!(took < MAX && !shifts_differ, "{said}");
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! `cargo bench --bench oncall` prints one figure per line, the median of some runs. The installation is typical: half
 //! of the schedules have a day layer over a rotation for nights and weekends, every tenth has overrides, and a tenth of
-//! the users are on leave.
+//! the users are on leave. Each figure is measured twice: on a new installation, and after three years in which every
+//! schedule was edited weekly.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::hint::black_box;
@@ -31,6 +32,7 @@ use uuid::Uuid;
 const START: Timestamp = Timestamp::from_millis(1_772_323_200_000);
 const HOUR: Duration = Duration::from_secs(3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);
+const EDITED_WEEKS: u32 = 156;
 const RUNS: usize = 21;
 const ZONES: [&str; 5] =
     ["Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Sydney", "America/Santiago"];
@@ -38,12 +40,13 @@ const ZONES: [&str; 5] =
 struct Installation {
     state: State,
     asked: u128,
+    now: Timestamp,
 }
 
 fn main() {
-    let mut world = Installation { state: State::default(), asked: 0 };
-    world.build();
-    let Installation { state, .. } = world;
+    let [fresh, edited] = [0, EDITED_WEEKS].map(Installation::after_weekly_edits);
+    let (users, schedules, services) = (fresh.users.len(), fresh.schedules.len(), fresh.services.len());
+    println!("users, schedules, services: {users}, {schedules}, {services}");
     let now = START.plus(10 * DAY + HOUR);
     let everything = OnCallQuery {
         users: Vec::new(),
@@ -52,9 +55,7 @@ fn main() {
         range: Span { start: now, end: now },
         first_only: false,
     };
-    let users = state.users.len();
-    println!("users, schedules, services: {users}, {}, {}", state.schedules.len(), state.services.len());
-    let one_user = vec![*state.users.keys().nth(500).unwrap()];
+    let one_user = vec![*fresh.users.keys().nth(500).unwrap()];
     for (name, wanted) in [
         ("on call now (aim: under 50 ms)", everything.clone()),
         ("on call now, one user", OnCallQuery { users: one_user, ..everything.clone() }),
@@ -63,19 +64,22 @@ fn main() {
             OnCallQuery { range: Span { start: now, end: now.plus(14 * DAY) }, ..everything },
         ),
     ] {
-        let found = on_call_entries(&state, &wanted).len();
-        println!(
-            "{name}: {:.2} ms, {found} found",
-            millis(timed(|| drop(black_box(on_call_entries(&state, &wanted)))))
-        );
+        compare(name, [&fresh, &edited], |state| on_call_entries(state, &wanted).len());
     }
     let range = Span { start: now, end: now.plus(90 * DAY) };
-    let took = timed(|| {
-        for schedule in state.schedules.values() {
-            black_box(state.resolve_schedule(schedule).shifts(range));
-        }
+    compare("all schedules rendered for 90 days", [&fresh, &edited], |state| {
+        state.schedules.values().map(|schedule| state.resolve_schedule(schedule).shifts(range).len()).sum()
     });
-    println!("all schedules rendered for 90 days: {:.2} ms", millis(took));
+}
+
+/// `run` returns how many entries it found.
+fn compare(name: &str, states: [&State; 2], run: impl Fn(&State) -> usize) {
+    let [fresh, edited] = states.map(|state| millis(timed(|| _ = black_box(run(state)))));
+    let [found, found_after] = states.map(&run);
+    println!(
+        "{name}: {fresh:.3} ms, {found} found; after edits {edited:.3} ms, {found_after} found; ratio {:.2}",
+        edited / fresh
+    );
 }
 
 fn millis(duration: Duration) -> f64 {
@@ -114,19 +118,51 @@ fn user(n: usize) -> NewUser {
 }
 
 impl Installation {
-    fn submit(&mut self, ask: Operation) -> ObjectId {
+    fn after_weekly_edits(weeks: u32) -> State {
+        let mut installation = Self { state: State::default(), asked: 0, now: START.minus(7 * DAY * weeks) };
+        installation.build(weeks);
+        installation.state
+    }
+
+    fn execute(&mut self, ask: Operation) -> CommandResult {
         self.asked += 1;
         let id = Uuid::from_u128(self.asked);
         let actor = Actor { user: None, token: None };
-        let command = Command { id, actor, accepted_at: START, idempotency_key: None, operation: ask };
-        self.state = decide(&self.state, &[Input::Command(Box::new(command))], START).state;
-        match &self.state.command_results[&id] {
-            CommandResult::Done(CommandOutput::Object(object)) => *object,
+        let command = Command { id, actor, accepted_at: self.now, idempotency_key: None, operation: ask };
+        self.state = decide(&self.state, &[Input::Command(Box::new(command))], self.now).state;
+        self.state.command_results[&id].clone()
+    }
+
+    /// Reverses the first layer in place, as Terraform would. An even number of edits restores the original order.
+    fn edit(&mut self, id: ScheduleId) {
+        let layer = self.state.schedules[&id].layers[0].clone();
+        let fields = LayerFields {
+            id: Some(layer.id),
+            name: None,
+            start: layer.start,
+            end: None,
+            users: layer.users.into_iter().rev().collect(),
+            rotation_virtual_start: layer.rotation_virtual_start,
+            turn: layer.turn,
+            restrictions: Vec::new(),
+            working_days: None,
+            time_zone: None,
+        };
+        let change = Box::new(ScheduleChange { layers: Some(vec![fields]), ..ScheduleChange::default() });
+        assert_eq!(
+            self.execute(Operation::UpdateSchedule { id, change }),
+            CommandResult::Done(CommandOutput::Changed)
+        );
+    }
+
+    fn submit(&mut self, ask: Operation) -> ObjectId {
+        match self.execute(ask) {
+            CommandResult::Done(CommandOutput::Object(object)) => object,
             other => panic!("{other:?}"),
         }
     }
 
-    fn build(&mut self) {
+    fn build(&mut self, edited_weeks: u32) {
         self.submit(Operation::Bootstrap(Box::new(Bootstrap {
             id_key: IdKey::new([1, 2]),
             user: user(0),
@@ -140,6 +176,8 @@ impl Installation {
             let start = START.plus(DAY * u32::try_from(n % 30).unwrap());
             self.submit(Operation::CreateCalendar(Box::new(CalendarChange {
                 url: None,
+                filter: None,
+                user_absences: Vec::new(),
                 name: Some("leave".into()),
                 users: Some(vec![*away]),
                 absences: Some(vec![Span { start, end: start.plus(7 * DAY) }]),
@@ -149,17 +187,22 @@ impl Installation {
         for n in 0..500 {
             self.policy(n, &users, &schedules);
         }
+        for _ in 0..edited_weeks {
+            self.now = self.now.plus(7 * DAY);
+            schedules.iter().for_each(|id| self.edit(*id));
+        }
     }
 
     fn schedule(&mut self, n: usize, users: &[UserId]) -> ScheduleId {
         let members =
             |from: usize, count: usize| (0..count).map(|k| users[(from + k) % users.len()]).collect();
+        let start = self.now.minus(30 * DAY);
         let layer = |users, turn, restrictions| LayerFields {
             working_days: None,
             time_zone: None,
             id: None,
             name: None,
-            start: START.minus(30 * DAY),
+            start,
             end: None,
             users,
             rotation_virtual_start: START.minus(30 * DAY).plus(9 * HOUR),

@@ -63,7 +63,8 @@ fn millis(time: Duration) -> f64 {
 }
 
 fn fill(model: &mut Model) {
-    let hello = Hello { may_act: true, at: NOW.to_iso(), ..Hello::default() };
+    let user = Some(json!({"id": "P1A2B3C"}));
+    let hello = Hello { may_act: true, user, at: NOW.to_iso(), ..Hello::default() };
     update(model, Message::Change(Change::Hello(hello)));
     for number in 1..=INCIDENTS {
         update(model, Message::Change(incident(number, "triggered")));
@@ -75,7 +76,8 @@ fn fill(model: &mut Model) {
 fn frames(model: &mut Model, clock: &SystemClock) -> Vec<Duration> {
     let mut terminal = Terminal::new(TestBackend::new(model.width, model.height)).unwrap();
     let mut taken = Vec::new();
-    let keys: Vec<char> = "jjjjkjjjGggjjj jjvjjjjv/host-77\nS/\njjSSSSj".chars().cycle().take(400).collect();
+    let keys: Vec<char> =
+        "jjjjkjjjGggjjj jjvjjjjv/host-77\nS/\njjSSSSjMjM".chars().cycle().take(400).collect();
     for (n, key) in keys.into_iter().enumerate() {
         let code = if key == '\n' { KeyCode::Enter } else { KeyCode::Char(key) };
         let begun = clock.monotonic();
@@ -95,9 +97,11 @@ fn incident(number: u64, status: &str) -> Change {
     let data = json!({"incident": {
         "id": format!("Q{number:013}"),
         "incident_number": number,
-        "title": format!("disk of host-{number}.example.com is {} % full for 10 minutes", number % 100),
+        "title": format!("disk on host-{number}.example.com has been {}% full for 10 minutes", number % 100),
         "status": status,
         "urgency": if number.is_multiple_of(3) { "low" } else { "high" },
+        "priority": {"id": "PPRI123", "name": format!("P{}", number % 5 + 1)},
+        "involved_user_ids": ["P1A2B3C"],
         "created_at": NOW.to_iso(),
         "last_status_change_at": NOW.to_iso(),
         "service": {"id": "PSVC123", "summary": format!("service {}", number % 40)},

@@ -7,6 +7,8 @@
 //! idling for `--idle` seconds (then 60 by default). `--store postgres` runs on a primary with a synchronous standby:
 //! accepting compared with plain inserts, and the size of the tables under a steady load.
 //!
+//! `--buffer` compares the throughput on a healthy PostgreSQL with and without the outage buffer.
+//!
 //! `--against PROGRAM` compares the whole way with another release, and with Alertmanager if that is installed.
 //!
 //! The server is configured as on a first start: one user whose only contact method is the console, and `pd serve`
@@ -96,6 +98,9 @@ fn main() -> ExitCode {
     if let Some(against) = arguments.windows(2).find(|two| two[0] == "--against") {
         compare::run(&options, &against[1]);
         return ExitCode::SUCCESS;
+    }
+    if arguments.iter().any(|argument| argument == "--buffer") {
+        return if postgres::buffer_overhead(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
     if arguments.windows(2).any(|two| two == ["--store", "postgres"]) {
         return if postgres::run(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE };

@@ -58,6 +58,31 @@ pub(crate) fn run(options: &Options) -> bool {
     ratios[0] >= 1.0 && space <= 3.0
 }
 
+/// Returns whether the outage buffer costs at most 3% of the throughput. Two servers take turns, in alternating order.
+pub(crate) fn buffer_overhead(options: &Options) -> bool {
+    let (primary, _standby) = Server::pair();
+    let rigs = ["", "[buffer]\nenabled = true"].map(|config| start(&primary, config).0);
+    let rate = |rig: &Rig| {
+        let end = End::After(options.seconds);
+        let one_key = plan(options.connections, &rig.context().address, server::template(rig), end);
+        let load = load::run(&Plan { keys_from: None, ..one_key });
+        server::wait_done(rig, TIMEOUT);
+        load.rate()
+    };
+    let mut ratios = Vec::new();
+    for round in 0..options.rounds {
+        let mut rates = [0.0; 2];
+        for index in if round % 2 == 0 { [0, 1] } else { [1, 0] } {
+            rates[index] = rate(&rigs[index]);
+        }
+        figure("events per second, without and with the buffer", format!("{:.0} {:.0}", rates[0], rates[1]));
+        ratios.push(rates[1] / rates[0]);
+    }
+    let ratio = median(ratios);
+    figure("with the buffer, of without (bound: 0.97)", format!("{ratio:.3}"));
+    ratio >= 0.97
+}
+
 /// A server on a new schema, and the schema's name.
 fn start(primary: &Server, more: &str) -> (Rig, String) {
     let schema = primary.new_schema();

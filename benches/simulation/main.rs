@@ -1,6 +1,6 @@
 //! Runs many seeds of the simulation on all cores.
 //!
-//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders|upgrade] [--trace]`
+//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders|upgrade|outage] [--trace]`
 //! prints seeds per second. If a seed fails, it prints the seed and its trace, and the exit code is 1. `--keep-going`
 //! runs all seeds and names those that failed. `--restored` runs only seeds in which stores are restored. `--mutants
 //! [--only NAME]` searches for a seed that finds each deliberate bug, and prints how many were needed; it needs
@@ -44,7 +44,8 @@ fn main() -> ExitCode {
         Some("answers") => &[Mode::Answers],
         Some("senders") => &[Mode::Senders],
         Some("upgrade") => &[Mode::Upgrade],
-        _ => &[Mode::Safety, Mode::Liveness, Mode::Answers, Mode::Senders, Mode::Upgrade],
+        Some("outage") => &[Mode::Outage],
+        _ => &[Mode::Safety, Mode::Liveness, Mode::Answers, Mode::Senders, Mode::Upgrade, Mode::Outage],
     };
     let from = arguments.number("--from", 1);
     if arguments.has("--trace") {
@@ -60,7 +61,15 @@ fn main() -> ExitCode {
             println!("this build has no deliberate bugs: add `--features mutants`");
             return ExitCode::FAILURE;
         }
-        let all = [Mode::Safety, Mode::Liveness, Mode::Overload, Mode::Answers, Mode::Senders, Mode::Upgrade];
+        let all = [
+            Mode::Safety,
+            Mode::Liveness,
+            Mode::Overload,
+            Mode::Answers,
+            Mode::Senders,
+            Mode::Upgrade,
+            Mode::Outage,
+        ];
         let modes = if arguments.text("--mode").is_some() { modes } else { &all };
         return mutants::search(from, seeds, modes, arguments.text("--only"));
     }
@@ -135,6 +144,13 @@ fn run_seeds(mode: Mode, from: u64, seeds: u64, how: RunOptions) -> bool {
         each(sum.entries),
         each(sum.lives)
     );
+    if mode == Mode::Outage {
+        println!(
+            "a seed has {:.0} buffered events and {:.0} outage pages",
+            each(sum.buffered),
+            each(sum.outage_pages)
+        );
+    }
     if let Some((seed, report)) = failed.first() {
         if !keep_going {
             println!("{}\nseed {seed}, {mode:?} mode:\n{}", report.trace, report.failures.join("\n"));
@@ -148,6 +164,8 @@ fn add(sum: &mut Tally, one: &Tally) {
     sum.events += one.events;
     sum.incidents += one.incidents;
     sum.messages += one.messages;
+    sum.buffered += one.buffered;
+    sum.outage_pages += one.outage_pages;
     sum.answers += one.answers;
     sum.forwarded += one.forwarded;
     sum.entries += one.entries;

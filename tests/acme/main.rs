@@ -1,4 +1,4 @@
-//! The ACME tier: automatic certificates from Pebble, a real ACME server. `docs/testing.md` lists what it needs.
+//! The ACME tier: automatic certificates from Pebble, a real ACME server. `docs/design/testing.md` lists what it needs.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::net::TcpListener;
@@ -33,7 +33,7 @@ fn a_certificate_is_issued_kept_and_renewed() {
     command.args(["-config", "pebble.json"]).current_dir(rig.home()).stdout(Stdio::null());
     // It would refuse some nonces, and skip some checks, at random.
     command.envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0"), ("PEBBLE_AUTHZREUSE", "0")]);
-    let _pebble = Running(command.spawn().expect("`pebble` must be installed: see docs/testing.md"));
+    let _pebble = Running(command.spawn().expect("`pebble` must be installed: see docs/design/testing.md"));
     let fetch_root = format!(
         "curl -sSf --noproxy '*' --cacert cert.pem https://127.0.0.1:{management}/roots/0 > root.pem"
     );
@@ -56,12 +56,12 @@ fn a_certificate_is_issued_kept_and_renewed() {
     // The authority does not reach the server.
     configure(&mut rig, 0);
     rig.up();
-    has(&own_incident(&rig, "triggered", "there is no certificate for localhost"), &["connect"]);
+    has(&own_incident(&rig, "triggered", "no TLS certificate for localhost"), &["connect"]);
     configure(&mut rig, https);
     rig.restart();
     rig.wait_until("HTTPS works", LIMIT, || served(&rig).is_some());
     let first = served(&rig);
-    own_incident(&rig, "resolved", "there is no certificate");
+    own_incident(&rig, "resolved", "no TLS certificate");
     rig.restart();
     assert_eq!(served(&rig), first, "a start has ordered another one");
 

@@ -1,9 +1,11 @@
-//! The browser tier: the web app in headless Chromium. `docs/testing.md` lists what it needs.
+//! The browser tier: the web app in headless Chromium. `docs/design/testing.md` lists what it needs.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod audit;
+mod major_incident;
+mod proxy;
 mod push;
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use pd_kit::doubles::ntfy;
@@ -16,16 +18,16 @@ fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
     browser.open(&office.run(
         "as bob pd login $(pd user login bob --jq .url) >/dev/null 2>&1; as bob pd open --print --jq .url",
     ));
-    browser.see("Page somebody");
+    browser.see("Page someone");
 }
 
 /// Presses a form's button until the page shows this. Like a person, it taps again when told that the page had just changed.
 #[track_caller]
 fn send(browser: &mut Chromium, button: &str, outcome: &str) {
-    let answer = format!(
-        "[{}, 'Nothing was done'].find((it) => document.body.innerText.includes(it))",
-        json!(outcome)
-    );
+    // A message hides after a few seconds, which a slow machine could miss.
+    let shown = "document.body.innerText + document.querySelector('#said')?.textContent";
+    let answer =
+        format!("[{}, 'so nothing was done'].find((text) => ({shown}).includes(text))", json!(outcome));
     for _ in 0..20 {
         browser.evaluate("document.querySelector('.failed')?.remove()");
         browser.press(button);
@@ -57,10 +59,10 @@ fn first_day(has_scripts: bool) {
     answer(&office, browser);
     change_shifts(&office, browser);
 
-    browser.press("Page somebody");
+    browser.press("Page someone");
     browser.fill("whom", "carol");
     browser.fill("title", "Customers cannot pay");
-    send(browser, "Page them now", "The incident is open");
+    send(browser, "Send page", "Paging carol (email");
     office.told("carol", "Customers cannot pay");
     browser.open(&office.url("/app/reports"));
     browser.see("Interruptions");
@@ -74,25 +76,26 @@ fn first_day(has_scripts: bool) {
 fn join(office: &Office, browser: &mut Chromium) {
     let phones = ntfy::Server::start();
     office.run("pd user invite bob");
-    browser.open(&link(&office.told("bob", "invites you"), "/login/link/"));
-    send(browser, "Sign in", "add your telephone");
-    browser.press("Add a way");
+    browser.open(&link(&office.told("bob", "invited you"), "/login/link/"));
+    send(browser, "Sign in", "add a contact method");
+    browser.press("Add contact method");
     browser.fill("channel", "ntfy");
     browser.fill("address", &format!("{}/bob", phones.url()));
-    send(browser, "Add it", "Urgent pages go there");
+    send(browser, "Add method", "Contact method added for high-urgency pages");
     send(browser, "Send me a test page", "A test page is on its way");
     office.rig.wait_until("the telephone rings", LIMIT, || !phones.published().is_empty());
     browser.press("Remove: ntfy");
-    send(browser, "Yes, remove it", "Removed.");
-    send(browser, "Get a feed", ".ics");
+    send(browser, "Yes, remove", "Contact method removed: ntfy");
+    send(browser, "Create calendar feed", ".ics");
     browser.fill("label", "my script");
-    send(browser, "Create a token", "Your new token");
+    send(browser, "Create token", "Your new token");
     has(&office.run("pd rest get -e /tokens"), &["my script"]);
     send(browser, "Sign out", "Get a code");
 
     browser.open(&office.url("/"));
     browser.fill("email", "bob@example.org");
-    send(browser, "Send it by mail", "Code");
+    send(browser, "Send code by email", "Code for bob@example.org");
+    audit::save_screenshots(browser, "sign-in");
     let mail = office.told("bob", "Sign in to pd with");
     browser.fill("code", mail.lines().next().unwrap().rsplit(' ').next().unwrap());
     send(browser, "Sign in", "Nothing needs you");
@@ -101,15 +104,16 @@ fn join(office: &Office, browser: &mut Chromium) {
 fn answer(office: &Office, browser: &mut Chromium) {
     office.trigger("shop", "disk full");
     browser.open(&office.url("/"));
-    send(browser, "Acknowledge", "Acknowledged.");
+    send(browser, "Acknowledge", "Acknowledged #1.");
     assert_eq!(status(office, 1), "acknowledged");
-    send(browser, "Undo", "Undone.");
+    send(browser, "Undo", "Undid the acknowledgment for 1 incident.");
     assert_eq!(status(office, 1), "triggered");
     browser.press("#1");
+    browser.press("Who was paged and why");
     browser.see("Why you were paged");
-    browser.press("Note");
+    browser.press("Add note");
     browser.fill("text", "logs rotated");
-    send(browser, "Add the note", "Saved.");
+    send(browser, "Save note", "Note added to #1.");
     has(&office.run("pd log 1"), &["logs rotated"]);
 
     office.trigger("shop", "queue one grows");
@@ -118,22 +122,22 @@ fn answer(office: &Office, browser: &mut Chromium) {
     browser.fill("q", "QUEUE grows");
     browser.press("Filter");
     browser.wait_for("document.querySelectorAll('.row').length === 2");
-    for control in ["Select #2", "Select #3", "Resolve…"] {
+    for control in ["Select all", "Resolve…"] {
         browser.press(control);
     }
-    send(browser, "Yes, they are resolved", "Resolved.");
+    send(browser, "Resolve selected", "Resolved #2, #3.");
     assert_eq!([1, 2, 3].map(|number| status(office, number)), ["triggered", "resolved", "resolved"]);
 }
 
 fn change_shifts(office: &Office, browser: &mut Chromium) {
     browser.open(&office.url("/app/on_call"));
-    browser.press("Ask for cover");
-    send(browser, "Ask the team", "Your colleagues are asked");
+    browser.press("Request cover");
+    send(browser, "Send request", "Cover requested");
     has(&office.run("pd cover list"), &["bob", "primary"]);
-    send(browser, "Go away", "carol in primary");
-    send(browser, "Yes, I am away then", "bob is away");
+    send(browser, "Add time off", "carol in primary");
+    send(browser, "Confirm time off", "covered by carol");
     browser.press("Take over");
-    send(browser, "For 1 hour", "You are on call.");
+    send(browser, "For 1 hour", "You are now on call for backup until");
     has(&office.run("pd oncall --schedule backup"), &["bob"]);
 }
 
@@ -160,8 +164,13 @@ fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
     browser.type_key('j');
     std::thread::sleep(Duration::from_secs(1));
     browser.type_key('a');
-    browser.see("Acknowledged.");
+    browser.see("Acknowledged #1.");
     assert_eq!([1, 2].map(|number| status(&office, number)), ["acknowledged", "triggered"]);
+
+    // A shortcut also reaches an action that is in the menu.
+    browser.open(&office.url("/app/incidents/1"));
+    browser.type_key('s');
+    send(browser, "1 hour", "Snoozed #1 until");
 
     browser.type_key('0');
     browser.see("1 incident needs you");
@@ -172,6 +181,21 @@ fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
     browser.see("nothing can be acknowledged here");
     office.rig.up();
     assert_eq!(status(&office, 2), "triggered");
+}
+
+#[test]
+fn the_acknowledge_button_stays_in_place_when_an_unknown_browser_must_tap_again() {
+    let browser = &mut Chromium::start();
+    // As on a phone, where a scrollbar takes no room.
+    browser.call("Emulation.setScrollbarsHidden", json!({"hidden": true}));
+    let office = office();
+    office.trigger("shop", "disk full");
+    browser.open(&link(&office.told("bob", "disk full"), "/a/"));
+    let place = "JSON.stringify(document.querySelector('.main').getBoundingClientRect())";
+    let before = browser.evaluate(place);
+    send(browser, "Acknowledge", "Tap again to confirm");
+    assert_eq!(browser.evaluate(place), before);
+    send(browser, "Acknowledge", "Acknowledged by bob");
 }
 
 #[test]
@@ -189,38 +213,19 @@ fn a_board_is_live_turns_grey_and_ends_with_its_link() {
     office.rig.up();
     browser.wait_for(&format!("!{is_grey}"));
     office.run("pd feed delete $(pd feed list -q)");
-    browser.see("This board has ended");
+    browser.see("This board link is no longer valid");
 }
 
 #[test]
 fn every_screen_is_accessible_fits_and_shows_hostile_text_as_text() {
     let browser = &mut Chromium::start();
-    let modules = PathBuf::from(std::env::var_os("NODE_PATH").unwrap_or_default());
-    let axe = std::fs::read_to_string(modules.join("axe-core/axe.min.js"))
-        .expect("axe-core must be installed in NODE_PATH: see docs/testing.md");
     let office = office();
     let mut findings = Vec::new();
     let mut check = |browser: &mut Chromium, url: &str| {
         browser.open(url);
         assert!(!browser.text().contains('\u{202e}'), "{url}");
         assert_eq!(browser.evaluate("document.images.length + !!window.ran"), 0, "{url}");
-        browser.evaluate(&format!("{axe}; 0"));
-        for (width, height, scheme) in [(390, 844, "dark"), (1280, 800, "light")] {
-            browser.resize(width, height);
-            browser.call(
-                "Emulation.setEmulatedMedia",
-                json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]}),
-            );
-            if browser.evaluate("document.documentElement.scrollWidth > innerWidth") == true {
-                findings.push(format!("{url} is wider than {width}"));
-            }
-            let found = "axe.run({preload: false}).then((it) => it.violations.map(({id, nodes}) => id + nodes[0].html).join())";
-            findings.extend(
-                Some(browser.evaluate(found))
-                    .filter(|it| it != "")
-                    .map(|it| format!("{url} at {width}: {it}")),
-            );
-        }
+        findings.extend(audit::findings(browser, url));
     };
     check(browser, &office.url("/login"));
     sign_in_as_bob(&office, browser);

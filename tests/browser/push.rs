@@ -26,7 +26,7 @@ fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
         }}",
         subscription.to_json()
     ));
-    send(browser, "Turn push on", "Push is on");
+    send(browser, "Turn on push", "Push is on");
     office.trigger("shop", "disk full");
     let request = subscription.service.wait_for(1, LIMIT).remove(0);
     assert_eq!(request.header("urgency"), "high");
@@ -67,4 +67,18 @@ fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
     assert_eq!(status(&office, 1), "triggered");
     acknowledge(browser);
     assert_eq!(status(&office, 1), "acknowledged");
+
+    let repeat = format!("showPush({{json: () => ({data})}}).then(() => registration.getNotifications())");
+    assert_eq!(browser.evaluate_in_worker(&format!("{repeat}.then(([shown]) => shown.silent)")), true);
+
+    let renewed = Subscription::start();
+    browser.evaluate_in_worker(&format!(
+        "(async () => {{
+            PushManager.prototype.subscribe = async ({{applicationServerKey}}) => applicationServerKey && {{toJSON: () => ({})}};
+            await new Promise((done) => dispatchEvent(Object.assign(new Event('pushsubscriptionchange'), {{waitUntil: done}})));
+        }})()",
+        renewed.to_json()
+    ));
+    office.run("pd user test bob");
+    renewed.service.wait_for(1, LIMIT);
 }

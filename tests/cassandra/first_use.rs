@@ -73,5 +73,8 @@ fn start_alertmanager(rig: &Rig, key: &str) -> (Running, String) {
         .current_dir(rig.home())
         .stderr(Stdio::null())
         .spawn();
-    (Running(process.expect("`prometheus-alertmanager` must be installed: see docs/testing.md")), address)
+    (
+        Running(process.expect("`prometheus-alertmanager` must be installed: see docs/design/testing.md")),
+        address,
+    )
 }

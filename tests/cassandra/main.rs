@@ -1,4 +1,4 @@
-//! The Cassandra tier: the store and several servers on five real nodes. `docs/testing.md` lists what it needs.
+//! The Cassandra tier: the store and several servers on five real nodes. `docs/design/testing.md` lists what it needs.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod cleanup;

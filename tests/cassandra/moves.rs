@@ -73,7 +73,7 @@ fn an_installation_is_moved_to_a_cluster_and_back() {
     let said = rig.ok(&["store", "init", &url, "--replication", "dc1=2,dc2=2,dc3=1"]);
     assert!(said.contains("created the keyspace (dc1 2, dc2 2, dc3 1)"), "{said}");
     let said = rig.ok(&["store", "init", &url]);
-    assert!(said.contains("already complete"), "{said}");
+    assert!(said.contains("already initialized"), "{said}");
     let said = failing_output(&rig, &["store", "init", &url, "--replication", "dc1=1"], 1);
     assert!(said.contains("nothing was changed"), "{said}");
 

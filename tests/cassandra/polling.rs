@@ -14,7 +14,7 @@ use serde_json::Value;
 const TIMEOUT: Duration = Duration::from_secs(180);
 
 fn has_polled(rig: &Rig) -> bool {
-    rig.output().contains("this process asks for answers")
+    rig.output().contains("polling for replies on this server")
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
         String::from_utf8_lossy(&said).contains("never triggered\tno open alert")
     });
 
-    let hint = "2 processes run as the node";
+    let hint = "2 servers share the node name";
     for rig in [owner, other].map(|at| &installation.servers[at]) {
         let has_hint = || status(rig).is_some_and(|it| it.process.hints.iter().any(|it| it.contains(hint)));
         rig.wait_until("the name is noticed", TIMEOUT, has_hint);

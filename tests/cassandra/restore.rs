@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use pd_kit::bench::server::page_by_webhook;
-use pd_kit::cluster::cql::{Consistency, execute};
+use pd_kit::cluster::cql::{Consistency, execute, rows};
 use pd_kit::cluster::{Datacenter, alone};
 use pd_kit::doubles::http;
 use pd_kit::office::{LIMIT, has};
@@ -13,7 +13,7 @@ fn prepare(url: &str) -> Rig {
     let mut rig = Rig::prepare("");
     let backups = rig.home().join("daily");
     let config = format!(
-        "[store]\ndefault = {url:?}\n[deliver.webhook]\nallow = '127.0.0.1'\n[backup]\ndir = {backups:?}"
+        "[store]\ndefault = {url:?}\n[deliver.webhook]\nallow = '127.0.0.1'\n[backup]\ndir = {backups:?}\n[retention]\njournal = '10s'"
     );
     rig.secret_file("pd.toml", &config);
     rig.configure(&config);
@@ -39,13 +39,19 @@ fn a_backup_under_load_restores_into_a_new_keyspace_without_paging_again() {
     const INSTALLATION: [&str; 4] = ["--config", "pd.toml", "--data", "data"];
     let cluster = alone();
     let pager = http::Server::start();
-    let mut original = prepare(&cluster.url(&cluster.keyspace_name(), Datacenter::One));
+    let keyspace = cluster.keyspace_name();
+    let mut original = prepare(&cluster.url(&keyspace, Datacenter::One));
     original.up();
     page_by_webhook(&original, &pager.url());
     trigger(&original, "before");
     original.wait_until("the first page", LIMIT, || pages_for(&pager, "before") == 1);
     original.wait_until("the scheduled backup", LIMIT * 2, || {
         original.get("/status").json()["status"]["safeguards"]["last_backup_at"].is_string()
+    });
+
+    original.wait_until("there is a snapshot to back up", LIMIT * 2, || {
+        rows(cluster.address(1), &format!("SELECT log FROM {keyspace}.snapshot_parts LIMIT 1"), LIMIT)
+            .is_ok_and(|count| count > 0)
     });
 
     trigger(&original, "just-accepted");
@@ -77,7 +83,7 @@ fn a_backup_under_load_restores_into_a_new_keyspace_without_paging_again() {
     // Removing the server's report saves the minute that a restore would wait for it.
     restored.kill9();
     execute(cluster.address(1), &format!("TRUNCATE {keyspace}.processes"), Consistency::All, LIMIT).unwrap();
-    has(&String::from_utf8_lossy(&restored.pd(&restore).stderr), &["already holds data"]);
+    has(&String::from_utf8_lossy(&restored.pd(&restore).stderr), &["already contains data"]);
     restored.ok(&[&restore[..], &["--replace"]].concat());
     restored.up();
     trigger(&restored, "replaced");

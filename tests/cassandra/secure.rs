@@ -63,8 +63,9 @@ fn pd_logs_in_and_shows_its_certificate() {
     let admin = config("admin.toml", (ADMIN.0, "admin", "ca.pem", true));
     rig.ok(&["store", "init", "--config", &admin, "--replication", "dc1=1"]);
     let own = config("own.toml", ("pd", "password", "ca.pem", true));
+    let client = Rig::prepare("");
     let refused = |config: &str| {
-        let output = rig.pd(&["store", "check", "--config", config]);
+        let output = client.pd(&["store", "check", "--config", config]);
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert!(!output.status.success(), "{said}");
         said
@@ -75,7 +76,7 @@ fn pd_logs_in_and_shows_its_certificate() {
     execute("GRANT MODIFY ON KEYSPACE secure TO pd").unwrap();
     has(&refused(&own), &["GRANT SELECT ON KEYSPACE system_views"]);
     put("anonymous.toml", &format!("[store]\ndefault = {url:?}"));
-    has(&refused("anonymous.toml"), &["Cassandra requires a login"]);
+    has(&refused(home.join("anonymous.toml").to_str().unwrap()), &["Cassandra requires authentication"]);
     execute("GRANT SELECT ON KEYSPACE system_views TO pd").unwrap();
     // A node reloads permissions every two seconds.
     let mut said = String::new();
@@ -107,5 +108,35 @@ fn pd_logs_in_and_shows_its_certificate() {
     by_it.env("PD_URL", rig.url()).env("PD_TOKEN", token.trim()).args(["audit", "-o", "json"]);
     let made = String::from_utf8(by_it.output().unwrap().stdout).unwrap();
     assert!(made.contains("pd admin token"), "{made}");
+
+    // The CA, both certificates and the password are rotated under the running server.
+    execute("ALTER ROLE pd WITH PASSWORD = 'rotated'").unwrap();
+    put("password", "rotated");
+    put("ca.pem", &another.pem());
+    let (certificate, key) = another.sign("pd");
+    put("pd.pem", &certificate);
+    put("pd.key", &key);
+    let restart_node_as = |name: &str| {
+        cluster.kill(&[1]);
+        let (certificate, key) = another.sign(name);
+        put("node.pem", &format!("{key}{certificate}"));
+        cluster.spawn_nodes(&[1]);
+        assert!(poll(START, || execute("USE system").is_ok()), "{}", cluster.logs());
+    };
+    restart_node_as("cassandra.example.org");
+    has(&refused(&own), &["does not list its IP address"]);
+    // With one node, the server has been without a quorum since the restart.
+    rig.wait_until("the server is not ready", INCIDENT_TIMEOUT, || {
+        ["/health", "/health?check=intake"].iter().all(|path| rig.get(path).status == 503)
+    });
+    let health = rig.get("/health").to_string();
+    assert!(health.contains("quorum") || health.contains("no Cassandra node is reachable"), "{health}");
+    let rejection = rig.trigger("no quorum");
+    assert!(rejection.status == 503 && !rejection.to_string().contains("driver"), "{rejection}");
+
+    restart_node_as(&node.to_string());
+    rig.wait_until("the server reconnects", START, || rig.trigger("rotated").status == 202);
+    rig.wait_until("the server is ready", INCIDENT_TIMEOUT, || rig.get("/health").status == 200);
+    assert!(!rig.output().contains("driver bug"), "{}", rig.output());
     assert_eq!(rig.term(), Some(0), "{}", rig.output());
 }

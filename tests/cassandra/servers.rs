@@ -141,7 +141,7 @@ fn says_that_its_clock_is_wrong(rig: &Rig) {
         // Until its state is loaded it answers with 503.
         let told = rig.pd(&["status"]);
         shown = String::from_utf8_lossy(&[told.stdout, told.stderr].concat()).into_owned();
-        shown.contains("clock is 20.") && shown.contains("other processes go first")
+        shown.contains("clock is 20.") && shown.contains("other servers take priority")
     });
     assert!(said, "{shown}");
 }

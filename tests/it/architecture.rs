@@ -12,8 +12,23 @@ use regex::Regex;
 /// Borders that the manifests cannot draw: the files below a path may name, after a prefix, only these paths.
 const BORDERS: &[(&str, &str, &[&str])] = &[
     // The rest of `base` reads the clock, the disk or randomness.
-    ("src/domain/", "pd_base::", &["fields", "integration", "kind", "mutants", "time", "zone"]),
-    ("src/wire/", "pd_base::", &["fields", "integration", "kind", "time"]),
+    (
+        "src/domain/",
+        "pd_base::",
+        &[
+            "access",
+            "encoding",
+            "error_text",
+            "fields",
+            "integration",
+            "kind",
+            "mutants",
+            "time",
+            "triage",
+            "zone",
+        ],
+    ),
+    ("src/wire/", "pd_base::", &["access", "fields", "integration", "kind", "time", "triage"]),
     // The stages exchange nothing but journal entries, and their loop knows neither.
     ("src/pipeline/stage/", "crate::", &["stage"]),
     ("src/pipeline/incidents/", "crate::", &["incidents", "door", "keyring", "stage"]),
@@ -22,11 +37,39 @@ const BORDERS: &[(&str, &str, &[&str])] = &[
     (
         "src/pipeline/ingest/",
         "crate::",
-        &["ingest", "door", "overload", "stage::Wakeup", "stage::WakeReason"],
+        &["ingest", "buffer", "door", "overload", "stage::Wakeup", "stage::WakeReason"],
     ),
+    ("src/pipeline/buffer/", "crate::", &["buffer", "door", "overload"]),
     // No database by name, so that the simulation can run all of it.
     ("src/pipeline/", "pd_store::", &["archive", "journal"]),
     ("src/api/", "pd_store::", &["archive", "journal"]),
+    ("src/app/", "pd_store::", &["archive"]),
+];
+
+/// The borders between the top-level modules of `api`: each may name only itself and those before it.
+const API_LAYERS: &[&str] = &[
+    // What handlers build on.
+    "token_uses",
+    "deps",
+    "protocol",
+    "html",
+    "view",
+    "rest",
+    "routes",
+    // The handlers.
+    "as_code",
+    "compat",
+    "incidents",
+    "services",
+    "catalog",
+    "configuration",
+    "calendars",
+    "sign_in",
+    "on_call",
+    "answers",
+    "server",
+    "stream",
+    "fuzz_tests",
 ];
 
 /// What the rules must not use, and why.
@@ -161,6 +204,12 @@ fn each_rule_catches_its_breach() {
         "//! Nouns.\nuse pd_base::{\n    clock::Clock,\n};\n",
         "`pd_base::clock::Clock`",
     );
+    fine("src/api/stream/hub.rs", "//! A handler.\nuse crate::rest::context::Api;\n");
+    caught(
+        "src/api/rest/context.rs",
+        "//! Context.\nuse crate::on_call::Cache;\n",
+        "`crate::on_call::Cache`",
+    );
     caught("src/domain/event.rs", "//! Nouns.\nuse pd_base::*;\n", "`pd_base::*`");
     for (word, _) in IMPURE {
         caught("src/domain/x.rs", &format!("//! Rules.\nfn f() {{ let _ = {word}; }}\n"), word);
@@ -215,8 +264,13 @@ fn sources(folder: &str) -> Vec<Source> {
 fn sideways(source: &Source) -> Vec<String> {
     let code = code(&source.text);
     let mut complaints = Vec::new();
-    for (_, prefix, allowed) in BORDERS.iter().filter(|(folder, ..)| source.path.starts_with(folder)) {
-        for path in named(&code, prefix) {
+    let borders = BORDERS.iter().filter(|(folder, ..)| source.path.starts_with(folder));
+    let borders = borders.map(|(_, prefix, allowed)| (*prefix, *allowed, code.as_str()));
+    // Unit tests may use the assembled router.
+    let product_code = code.split("#[cfg(test)]\nmod tests").next().unwrap();
+    let layers = api_layers(&source.path).map(|allowed| ("crate::", allowed, product_code));
+    for (prefix, allowed, code) in borders.chain(layers) {
+        for path in named(code, prefix) {
             let begins = |with: &&str| {
                 path.strip_prefix(with).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
             };
@@ -226,6 +280,13 @@ fn sideways(source: &Source) -> Vec<String> {
         }
     }
     complaints
+}
+
+/// The modules that this file may name, if it is part of a module of `api`.
+fn api_layers(path: &str) -> Option<&'static [&'static str]> {
+    let module = path.strip_prefix("src/api/")?.split(['/', '.']).next().filter(|name| *name != "lib")?;
+    let place = API_LAYERS.iter().position(|layer| *layer == module);
+    Some(&API_LAYERS[..=place.unwrap_or_else(|| panic!("add `{module}` to API_LAYERS"))])
 }
 
 /// The text without whole-line comments and without `use` lines that are only for tests.

@@ -40,22 +40,25 @@ fn blocks(text: &str) -> Vec<Block> {
 }
 
 /// The README and the pages that continue it. Their commands run in this order.
-const GUIDE: [&str; 15] = [
+const GUIDE: [&str; 18] = [
     "README.md",
-    "docs/getting-started.md",
-    "docs/events.md",
-    "docs/on-call.md",
-    "docs/configuration.md",
-    "docs/operation.md",
-    "docs/backups.md",
-    "docs/https.md",
-    "docs/notifications.md",
-    "docs/senders.md",
-    "docs/moving-in.md",
-    "docs/reports.md",
-    "docs/team.md",
-    "docs/sign-in.md",
-    "docs/app.md",
+    "docs/tutorials/getting-started.md",
+    "docs/guides/events.md",
+    "docs/guides/schedules.md",
+    "docs/reference/configuration.md",
+    "docs/operations/monitoring.md",
+    "docs/operations/backups.md",
+    "docs/operations/https.md",
+    "docs/guides/notifications.md",
+    "docs/guides/integrations/index.md",
+    "docs/guides/integrations/email.md",
+    "docs/guides/integrations/opsgenie.md",
+    "docs/guides/integrations/webhooks.md",
+    "docs/guides/migration.md",
+    "docs/guides/reports.md",
+    "docs/guides/team.md",
+    "docs/guides/sign-in.md",
+    "docs/guides/web-app.md",
 ];
 
 fn guide_blocks(kind: &str) -> Vec<String> {
@@ -90,7 +93,9 @@ fn the_commands_of_the_readme_work() {
 #[test]
 fn the_stream_is_as_its_page_shows_it() {
     let rig = Rig::start();
-    let script = page_blocks("docs/stream.md", "sh tested").concat().replace(ADDRESS, &rig.context().address);
+    let script = page_blocks("docs/reference/change-stream.md", "sh tested")
+        .concat()
+        .replace(ADDRESS, &rig.context().address);
     let output = rig.shell(&script);
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
@@ -123,11 +128,18 @@ fn every_other_command_of_the_readme_parses() {
 fn every_command_of_the_pages_on_shared_stores_parses() {
     let rig = Rig::prepare("");
     let others = "nodetool() { :; }\nsystemctl() { :; }\ninstall() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
-    for block in blocks_of_pages(&["docs/cassandra.md", "docs/postgres.md", "docs/stores.md"], "sh") {
+    for block in blocks_of_pages(
+        &[
+            "docs/operations/cassandra.md",
+            "docs/operations/postgres.md",
+            "docs/operations/high-availability.md",
+        ],
+        "sh",
+    ) {
         let output = rig.shell(&format!("{others}{block}"));
         assert!(output.status.success(), "{block}\n{}", String::from_utf8_lossy(&output.stderr));
     }
-    for block in blocks_of_pages(&["docs/cassandra.md", "docs/postgres.md"], "toml") {
+    for block in blocks_of_pages(&["docs/operations/cassandra.md", "docs/operations/postgres.md"], "toml") {
         Config::parse("pd.toml", &block).unwrap();
     }
 }
@@ -135,7 +147,10 @@ fn every_command_of_the_pages_on_shared_stores_parses() {
 #[test]
 fn configuration_files_in_the_guides_can_be_applied() {
     let rig = Rig::start();
-    for block in blocks_of_pages(&["docs/notifications.md", "docs/senders.md"], "toml config") {
+    for block in blocks_of_pages(
+        &["docs/guides/notifications.md", "docs/guides/integrations/webhooks.md"],
+        "toml config",
+    ) {
         fs::write(rig.home().join("page.toml"), block).unwrap();
         rig.ok(&["apply", "-f", rig.home().join("page.toml").to_str().unwrap()]);
     }
@@ -145,15 +160,15 @@ fn configuration_files_in_the_guides_can_be_applied() {
 #[test]
 fn the_page_on_configuration_as_code_is_true() {
     let rig = Rig::start();
-    for block in page_blocks("docs/as-code.md", "toml config") {
+    for block in page_blocks("docs/guides/config-as-code.md", "toml config") {
         fs::write(rig.home().join("page.toml"), block).unwrap();
         let first = rig.shell("pd apply -f page.toml && pd apply -f page.toml --error-unchanged");
         let said = String::from_utf8_lossy(&first.stderr);
         assert_eq!(first.status.code(), Some(3), "the second time there is nothing to do: {said}");
     }
-    let output = rig.shell(&page_blocks("docs/as-code.md", "sh tested").concat());
+    let output = rig.shell(&page_blocks("docs/guides/config-as-code.md", "sh tested").concat());
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    for block in page_blocks("docs/as-code.md", "sh") {
+    for block in page_blocks("docs/guides/config-as-code.md", "sh") {
         let output = rig.shell(&format!("pd() {{ command pd \"$@\" --help >/dev/null; }}\n{block}"));
         assert!(output.status.success(), "{block}\n{}", String::from_utf8_lossy(&output.stderr));
     }
@@ -162,7 +177,7 @@ fn the_page_on_configuration_as_code_is_true() {
 /// The page's example file must be valid for both programs that read it.
 #[test]
 fn the_page_on_the_terminal_is_true() {
-    for block in page_blocks("docs/terminal.md", "toml client") {
+    for block in page_blocks("docs/guides/tui.md", "toml client") {
         let rig = Rig::prepare("");
         let path = rig.home().join("client.toml");
         fs::write(&path, block).unwrap();
@@ -171,7 +186,7 @@ fn the_page_on_the_terminal_is_true() {
         assert!(pd_tui::config::File::load(&path).unwrap().theme.is_some());
     }
     let rig = Rig::prepare("");
-    for block in page_blocks("docs/terminal.md", "sh") {
+    for block in page_blocks("docs/guides/tui.md", "sh") {
         let output = rig.shell(&format!("pd() {{ command pd \"$@\" --help >/dev/null; }}\n{block}"));
         assert!(output.status.success(), "{block}\n{}", String::from_utf8_lossy(&output.stderr));
     }
@@ -180,7 +195,9 @@ fn the_page_on_the_terminal_is_true() {
 /// Blocks within lists are indented. What continues another block is marked as `toml part`.
 #[test]
 fn the_page_on_channels_is_true() {
-    let page = read("docs/channels.md");
+    let page: String =
+        crate::manual::files_in("docs/guides/channels").into_iter().map(|(_, text)| text).collect();
+    assert!(page.contains("```toml\n"));
     let page: String =
         page.lines().map(|line| format!("{}\n", line.strip_prefix("   ").unwrap_or(line))).collect();
     for block in blocks(&page) {
@@ -231,7 +248,7 @@ fn the_examples_of_gateways_are_valid() {
 #[test]
 fn the_architecture_is_short_and_shows_every_crate() {
     let text = read("ARCHITECTURE.md");
-    assert!(text.lines().count() < 320, "ARCHITECTURE.md has {} lines", text.lines().count());
+    assert!(text.lines().count() < 150, "ARCHITECTURE.md has {} lines", text.lines().count());
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
         let entry = entry.unwrap();
         let name = entry.file_name().into_string().unwrap();

@@ -116,6 +116,10 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "6/production-incidents.jsonl",
             "6/team-incidents.jsonl",
             "7/format-incidents.jsonl",
+            "7/outages-incidents.jsonl",
+            "7/catalog-incidents.jsonl",
+            "7/response-incidents.jsonl",
+            "7/history-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -135,7 +139,8 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
     let schedule = state.schedules.values().next().unwrap();
     assert_eq!((schedule.name.as_ref(), schedule.layers.len(), schedule.overrides.len()), ("Nights", 2, 1));
     assert_eq!((state.audit.len(), state.audit_total), (2, 2));
-    assert_eq!(state.webhooks.len(), 1);
+    assert_eq!((state.webhooks.len(), state.business_services.len(), state.tags.len()), (1, 1, 1));
+    assert!(first.conference_bridge.is_some());
     let restored = snapshot::restore(snapshot::records(&state));
     assert_eq!(restored, state);
 }
@@ -152,6 +157,7 @@ fn snapshots_of_incidents_are_read() {
     records.extend(lines("6/production-snapshot.jsonl"));
     records.extend(lines("6/team-snapshot.jsonl"));
     records.extend(lines("7/format-snapshot.jsonl"));
+    records.extend(lines("7/history-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> = records.iter().map(|line| parse(line)).collect();
     let again: Vec<Value> = parsed.iter().map(stored).collect();
     let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
@@ -159,6 +165,10 @@ fn snapshots_of_incidents_are_read() {
     let state = snapshot::restore(parsed.into_iter());
     assert_eq!((state.incidents_total, state.incidents.len(), state.users.len()), (3, 3, 1));
     assert_eq!((state.schedules.len(), state.round_robin.len(), state.feeds.len()), (1, 1, 1));
+    assert_eq!(state.late_updates[&1].message.as_ref(), "the cause was DNS");
+    let deleted = state.resolve_schedule_by_id("PSCHED1".parse().unwrap()).unwrap();
+    let former = deleted.on_call(Timestamp::from_millis(1_798_450_000_000)).unwrap().user;
+    assert_eq!(state.user_name(former).map(|name| &**name), Some("Former User"));
     assert_eq!(state.absences.of(*state.users.keys().next().unwrap()).len(), 1);
 }
 
@@ -222,6 +232,9 @@ fn commands_are_read() {
         "6/production-commands.jsonl",
         "6/team-commands.jsonl",
         "6/app-commands.jsonl",
+        "7/credentials-commands.jsonl",
+        "7/catalog-commands.jsonl",
+        "7/response-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))
@@ -233,7 +246,16 @@ fn commands_are_read() {
 
 #[test]
 fn notices_are_read() {
-    let notices: Vec<Notice> = lines("6/team-notices.jsonl").iter().map(|line| parse(line)).collect();
+    let notices: Vec<Notice> = [
+        "6/team-notices.jsonl",
+        "7/credentials-notices.jsonl",
+        "7/response-notices.jsonl",
+        "7/history-notices.jsonl",
+    ]
+    .into_iter()
+    .flat_map(lines)
+    .map(|line| parse(&line))
+    .collect();
     assert_eq!(serialized_names(&notices).len(), variant_names("src/domain/notice.rs", "Notice").len());
 }
 

@@ -18,8 +18,6 @@ use pd_kit::rig::http::Connection;
 /// Intended differences from the releases before a format: the route with `*` for ids, the path in the response with `*`
 /// for list items, and the reason.
 const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
-    (4, "/drills/kinds", "drill_kinds.*.does", "says who takes over"),
-    (4, "/drills/kinds", "drill_kinds.*.why_not", "says what is unknown"),
     (
         4,
         "/incidents/*/explanation",
@@ -28,7 +26,51 @@ const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
     ),
     (6, "/check", "check.findings", "tells of a last resort who has only the console"),
     (6, "/check", "check.warnings", "counts that"),
+    (7, "/drills/kinds", "drill_kinds", "lists the `database` drill after the earlier ones"),
+    (7, "/vendors", "vendors", "lists more vendors; the earlier ones keep their IDs"),
 ];
+
+/// The format of the last release with the old wording.
+const REWORDED_AFTER: u16 = 6;
+
+/// Prose that was reworded since then, by route and path. It must still pass [`keeps_names_and_numbers`].
+const REWORDED: [(&str, &str); 22] = [
+    ("/check", "check.findings.*.summary"),
+    ("/feeds", "feeds.*.summary"),
+    ("/feeds/*", "feed.summary"),
+    ("/incidents", "incidents.*.first_trigger_log_entry.summary"),
+    ("/incidents", "incidents.*.priority.description"),
+    ("/incidents/*", "incident.first_trigger_log_entry.summary"),
+    ("/incidents/*", "incident.priority.description"),
+    ("/incidents/*/alerts", "alerts.*.first_trigger_log_entry.summary"),
+    ("/incidents/*/alerts/*", "alert.first_trigger_log_entry.summary"),
+    ("/incidents/*/explanation", "explanation.people.*.reasons.*.summary"),
+    ("/incidents/*/explanation", "explanation.summary"),
+    ("/incidents/*/log_entries", "log_entries.*.channel.summary"),
+    ("/incidents/*/log_entries", "log_entries.*.summary"),
+    ("/license_allocations", "license_allocations.*.license.description"),
+    ("/licenses", "licenses.*.description"),
+    ("/log_entries", "log_entries.*.channel.summary"),
+    ("/log_entries", "log_entries.*.summary"),
+    ("/log_entries/*", "log_entry.channel.summary"),
+    ("/log_entries/*", "log_entry.summary"),
+    ("/priorities", "priorities.*.description"),
+    ("/priorities/*", "priority.description"),
+    ("/users/*/license", "license.description"),
+];
+
+/// Whether both are texts, and the new one has every number and capitalized word of the old one. The capital at the
+/// start of the old text does not count.
+fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
+    let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
+    let is_separator = |c: char| !c.is_alphanumeric();
+    let kept: BTreeSet<_> = new.split(is_separator).collect();
+    old.split(is_separator).enumerate().all(|(at, word)| {
+        let matters = word.contains(char::is_numeric) || (at > 0 && word.contains(char::is_uppercase));
+        // `Nobody` began a sentence that is now a clause.
+        !matters || kept.contains(word) || (word == "Nobody" && kept.contains("nobody"))
+    })
+}
 
 /// Corrections since the latest release: abilities were denied, and entries that are no notes had the type of notes.
 fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
@@ -249,7 +291,7 @@ fn fetch_all(rig: &Rig, of: &Release) -> BTreeMap<String, Value> {
 }
 
 /// Records where a value is missing or different. New keys are allowed.
-fn compare(place: &str, old: &Value, new: &Value, into: &mut Vec<(String, String)>) {
+fn compare(place: &str, old: &Value, new: &Value, into: &mut Vec<(String, Value, Value)>) {
     match (old, new) {
         (Value::Object(old), Value::Object(_)) => {
             for (key, value) in old.iter().filter(|(key, _)| !is_corrected(old, key, new)) {
@@ -266,7 +308,7 @@ fn compare(place: &str, old: &Value, new: &Value, into: &mut Vec<(String, String
         // The signature of a page's link is new in each response.
         (Value::String(old), Value::String(new))
             if page_url(old).is_some() && page_url(old) == page_url(new) => {}
-        _ => into.push((place.to_owned(), format!("{old} became {new}"))),
+        _ => into.push((place.to_owned(), old.clone(), new.clone())),
     }
 }
 
@@ -304,9 +346,10 @@ fn recorded_responses(of: &Release) -> BTreeMap<String, Value> {
 }
 
 /// Compares every response. A difference that is not in [`INTENDED_CHANGES`] fails, and so does an entry without a difference.
+/// Only the wording of the fields in [`REWORDED`] may differ as well.
 fn check_responses(rig: &Rig, of: &Release) {
     let intended: Vec<_> = INTENDED_CHANGES.iter().filter(|(since, ..)| of.format < *since).collect();
-    let (mut wrong, mut corrected) = (Vec::new(), BTreeSet::new());
+    let (mut wrong, mut corrected, mut reworded) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     let mut answers = recorded_responses(of);
     let exported = answers.remove("pd export").unwrap();
     assert!(answers.len() > 300, "{}", answers.len());
@@ -314,16 +357,23 @@ fn check_responses(rig: &Rig, of: &Release) {
         let mut found = Vec::new();
         compare("", &old["body"], &fetch(rig, of, path)["body"], &mut found);
         let route = route(path);
-        for (place, what) in found {
+        for (place, old, new) in found {
+            let is_reworded = of.format <= REWORDED_AFTER
+                && REWORDED.iter().any(|(where_, at)| *where_ == route && *at == place)
+                && keeps_names_and_numbers(&old, &new);
             match intended.iter().position(|(_, where_, at, _)| *where_ == route && *at == place) {
                 Some(listed) => _ = corrected.insert(listed),
-                None => wrong.push(format!("{path}: {place}: {what}")),
+                None if is_reworded => _ = reworded.insert((route.clone(), place)),
+                None => wrong.push(format!("{path}: {place}: {old} became {new}")),
             }
         }
     }
     wrong.truncate(30);
     assert!(wrong.is_empty(), "{wrong:#?}\n{}", rig.output());
     assert_eq!(corrected.len(), intended.len(), "{corrected:?} of those that are listed are different");
+    if of.format == REWORDED_AFTER {
+        assert_eq!(reworded.len(), REWORDED.len(), "only these are reworded: {reworded:#?}");
+    }
 
     // Links sent by the release still open their pages, until the incident is archived.
     let mut opened = [0, 0];
@@ -331,8 +381,8 @@ fn check_responses(rig: &Rig, of: &Release) {
         let link = incident["body"]["incident"]["html_url"].as_str().unwrap();
         let mut connection = Connection::open(&rig.context().address).unwrap();
         let answer = connection.request("GET", link.strip_prefix("http://pd").unwrap(), "", None).unwrap();
-        assert!([200, 410].contains(&answer.status), "{link}: {answer}");
-        opened[usize::from(answer.status == 410)] += 1;
+        assert!([200, 303].contains(&answer.status), "{link}: {answer}");
+        opened[usize::from(answer.status == 303)] += 1;
     }
     assert!(opened[0] > 8 && opened[1] < 3, "{opened:?}");
 

@@ -42,6 +42,11 @@ fn senders_mode_is_clean() {
 }
 
 #[test]
+fn outage_mode_is_clean() {
+    clean_run(seed(), Mode::Outage, false);
+}
+
+#[test]
 fn upgrade_mode_is_clean_and_depends_on_the_seed() {
     assert_ne!(
         clean_run(seed(), Mode::Upgrade, false).hash,

@@ -1,6 +1,6 @@
 //! A server with an email relay and a team, for tests that act as its users.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -20,6 +20,8 @@ pub struct Office {
     /// The places of the mails that [`told`](Self::told) has returned.
     read: RefCell<BTreeSet<usize>>,
     ahead: RefCell<Duration>,
+    /// How many emails had arrived when the clock last jumped.
+    settled_mails: Cell<usize>,
 }
 
 impl Office {
@@ -30,7 +32,13 @@ impl Office {
     pub fn open_at(time: Option<&str>, config: &str) -> Self {
         let (mut rig, relay) = (Rig::prepare(""), smtp::Server::start());
         rig.control_clock();
-        let mut office = Self { rig, relay, read: RefCell::default(), ahead: RefCell::default() };
+        let mut office = Self {
+            rig,
+            relay,
+            read: RefCell::default(),
+            ahead: RefCell::default(),
+            settled_mails: Cell::default(),
+        };
         if let Some(time) = time {
             office.go_to(time);
         }
@@ -49,6 +57,12 @@ impl Office {
     }
 
     pub fn wait(&self, time: Duration) {
+        // An email arrives before the server records it as sent. If the clock jumps in between, the claim expires and the
+        // page counts as undelivered.
+        let mails = self.relay.mails().len();
+        if self.settled_mails.replace(mails) != mails && self.rig.is_up() {
+            self.rig.wait_until_idle();
+        }
         *self.ahead.borrow_mut() += time;
         self.rig.advance_clock(time);
     }
@@ -175,6 +189,6 @@ pub fn status(office: &Office, number: u32) -> String {
 pub fn signed_in(office: &Office, name: &str) -> Browser {
     let mut browser = Browser::default();
     let page = browser.open(office.run(&format!("pd user login {name} --jq .url")).trim());
-    browser.press(&page, "Sign in", &[]).shows(200, &["Page somebody"]);
+    browser.press(&page, "Sign in", &[]).shows(200, &["Page someone"]);
     browser
 }

@@ -183,7 +183,8 @@ impl Fixture {
 
     pub async fn open_door(&mut self, process: Uuid) -> Uuid {
         let (door, at) = (SystemIds.uuid(self.clock.now()), self.clock.now());
-        let registered = door::DoorRegistration { door, process, at, node: "here".to_owned() };
+        let registered =
+            door::DoorRegistration { door, process, at, node: "here".to_owned(), is_replay: false };
         let mut body = serde_json::to_vec(&registered).unwrap();
         body.push(b'\n');
         self.append(&*Arc::clone(&self.env.doors), &JournalName::door_index(), door::FORMAT, body.into())

@@ -54,7 +54,7 @@ fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
     assert_eq!(rig.term(), Some(0));
     assert!(offline(&rig, &["restore", backup, "--replace"]).1.contains("within the last minute"));
     server.sql(&format!("UPDATE {schema}.process SET at = at - 60000"));
-    assert!(offline(&rig, &["restore", backup]).1.contains("already holds data"));
+    assert!(offline(&rig, &["restore", backup]).1.contains("already contains data"));
     let (code, said) = offline(&rig, &["restore", backup, "--replace"]);
     assert_eq!(code, 0, "{said}");
     let aside = rig
@@ -134,4 +134,16 @@ fn config_check_rejects_a_backup_directory_that_cannot_be_created() {
     );
     let (code, output) = offline(&rig, &["config", "check"]);
     assert!(code == 1 && output.contains("cannot write backups"), "{output}");
+}
+
+#[test]
+fn scheduled_backups_report_their_disk_space() {
+    let mut rig = Rig::prepare("");
+    let dir = rig.home().join("backups");
+    rig.configure(&format!("{}[backup]\ndir = {dir:?}", configuration(&shared().new_url())));
+    rig.add_arguments(&["--init"]);
+    rig.up();
+    rig.wait_until("the metric", crate::TIMEOUT, || {
+        rig.get("/metrics").to_string().contains("pd_backup_disk_free_bytes{}")
+    });
 }

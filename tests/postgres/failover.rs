@@ -67,7 +67,7 @@ async fn a_frozen_primary_is_left() {
     assert_eq!(append(&*store, "a", 0, 0).await, Ok(AppendResult::Appended));
     old.freeze();
     assert!(is_unknown(&append(&*store, "a", 1, 1).await));
-    assert!(database.postgres().unwrap().problem().unwrap().contains("frozen"));
+    assert!(database.postgres().unwrap().problem().unwrap().contains("the primary is hung"));
     new.promote();
     assert_eq!(settled(async || append(&*store, "a", 1, 1).await).await, AppendResult::Appended);
     assert_eq!(database.postgres().unwrap().problem(), None);
@@ -164,7 +164,7 @@ async fn a_loss_is_noticed_although_the_journal_has_grown_back_and_stops_everybo
         }
         assert_eq!(
             halt(database),
-            Some(Halt::Lost("the journal a has other entries before 4 than it had".to_owned()))
+            Some(Halt::Lost("journal a now has different entries before 4".to_owned()))
         );
         assert_eq!(read_all(&unaware, &log, 0).await.0.len() as u64, end);
         let refused = append(&*unaware, "a", end, 200).await.unwrap_err().to_string();

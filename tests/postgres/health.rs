@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use pd_kit::bench::server::page_by_webhook;
+use pd_kit::conformance::stores::entry;
 use pd_kit::doubles::http;
 use pd_kit::office::has;
 use pd_kit::postgres::{Server, shared, url};
 use pd_kit::rig::Rig;
 use pd_kit::rig::browser::Browser;
+use pd_store::journal::{AppendResult, JournalName};
 use pd_wire::status::STALE_HEADER;
 
-use super::{TIMEOUT, configuration, offline, open_incident, triggered};
+use super::{TIMEOUT, configuration, journals, offline, open, open_incident, triggered};
 
 fn heartbeat(watcher: &http::Server) -> String {
     format!("[watch]\nheartbeat = {:?}\nheartbeat_every = '1s'\n", watcher.url())
@@ -37,7 +39,7 @@ fn assert_unhealthy(rig: &Rig, watcher: &http::Server, reason: &str) {
     });
     has(&rig.get("/metrics").to_string(), &["pd_ready{} 0"]);
     rig.wait_until("the heartbeat is withheld", TIMEOUT, || {
-        rig.get("/status").to_string().contains("withheld")
+        rig.get("/status").to_string().contains("withheld: ")
     });
     let heartbeats = watcher.requests().len();
     std::thread::sleep(Duration::from_secs(2));
@@ -158,6 +160,27 @@ fn reads_are_marked_stale_while_the_database_is_down() {
     database.up();
     watcher.wait_for(heartbeats + 1, TIMEOUT);
     rig.wait_until("reads are current", TIMEOUT, || rig.get("/users").header(STALE_HEADER).is_empty());
+}
+
+#[test]
+fn a_server_that_cannot_read_the_journal_is_reported() {
+    let url = shared().new_url();
+    let watcher = http::Server::start();
+    let mut rig = prepare("one", &url, &watcher);
+    rig.up();
+    watcher.wait_for(1, TIMEOUT);
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let store = journals(&open(&url).await).await;
+        let journal = JournalName::incidents();
+        loop {
+            let end = store.extent(&journal).await.unwrap().next;
+            if store.append(&journal, end, entry(1, 20)).await.unwrap() == AppendResult::Appended {
+                break;
+            }
+        }
+    });
+    assert_unhealthy(&rig, &watcher, "has stopped");
+    assert_eq!(rig.trigger("stored for the other servers").status, 202);
 }
 
 /// The Helm chart starts a server with these arguments.

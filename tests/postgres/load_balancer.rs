@@ -1,5 +1,7 @@
 //! Two servers behind a load balancer that alternates between them on every request.
 
+use std::process::Stdio;
+
 use pd_kit::postgres::shared;
 use pd_kit::rig::Rig;
 use pd_kit::rig::browser::Browser;
@@ -43,7 +45,38 @@ fn writes_sign_ins_and_revocations_take_effect_on_the_next_request() {
         assert!(link.starts_with(&rig.url()), "{link}");
         let mut browser = Browser::default();
         let invitation = browser.open(link.trim());
-        browser.press(&invitation, "", &[]).shows(200, &["Page somebody"]);
+        browser.press(&invitation, "", &[]).shows(200, &["Page someone"]);
     }
     assert!(!rig.output().contains("00000000-0000"), "{}", rig.output());
+}
+
+#[test]
+fn a_drill_is_followed_and_stopped_through_the_load_balancer() {
+    let mut rig = Rig::prepare("");
+    rig.use_two_servers(&shared().new_url());
+    rig.up();
+    rig.wait_until("the servers know each other", crate::TIMEOUT, || {
+        (0..2).all(|_| rig.get("/status").json()["status"]["processes"][1].is_object())
+    });
+    let mut command = rig.command();
+    command.env("PD_URL", rig.url()).env("PD_TOKEN", &rig.context().token).stdout(Stdio::piped());
+    let drill = command.args(["drill", "run", "duplicate-input", "--for", "1m"]).spawn().unwrap();
+    rig.wait_until("the drill is listed", crate::TIMEOUT, || rig.ok(&["drill", "report"]).contains("during"));
+    rig.ok(&["drill", "stop"]);
+    let output = drill.wait_with_output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stdout).contains("stopped"), "{output:?}");
+}
+
+#[test]
+fn a_command_waits_for_a_failover_longer_than_two_seconds() {
+    let mut rig = Rig::prepare("");
+    rig.use_two_servers(&shared().new_url());
+    rig.up();
+    rig.ok(&["team", "create", "before"]);
+    // The first server created the installation and does the work. It stays frozen beyond the CLI's retry time.
+    rig.signal(rustix::process::Signal::STOP);
+    let mut command = rig.command();
+    command.env("PD_URL", rig.second_url()).env("PD_TOKEN", &rig.context().token);
+    let output = command.args(["team", "create", "after"]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }

@@ -1,12 +1,14 @@
-//! The PostgreSQL tier: the store and two servers on real databases, with failovers. `docs/testing.md` lists what it needs.
+//! The PostgreSQL tier: the store and two servers on real databases, with failovers. `docs/design/testing.md` lists what it needs.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod backups;
+mod buffer;
 mod conformance;
 mod failover;
 mod health;
 mod load_balancer;
+mod outages;
 mod servers;
 mod surroundings;
 mod unreplicated;

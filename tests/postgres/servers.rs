@@ -44,7 +44,7 @@ fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_
     let first = &installation.servers[0];
     let (code, said) = offline(first, &["store", "check"]);
     assert!(
-        code == 0 && said.contains("survives the loss of the primary") && said.contains(": standby, "),
+        code == 0 && said.contains("survives losing the primary") && said.contains(": standby, "),
         "{said}"
     );
     assert!(first.ok(&["status"]).contains(&format!("primary {}", primary.address)));
@@ -60,7 +60,9 @@ fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_
         }
         primary.crash();
         primary.up();
-        assert!(contact.wait_for(2, TIMEOUT).iter().all(|alert| text(&alert.body).contains("pd is blind")));
+        assert!(
+            contact.wait_for(2, TIMEOUT).iter().all(|alert| text(&alert.body).contains("unable to page"))
+        );
         primary.crash();
         standby.up();
         standby.promote();
@@ -80,7 +82,7 @@ fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_
     );
     assert_eq!(offline(first, &["store", "check"]).0, 1);
     standby.crash();
-    wait_until_refused(first, "the store is not available");
+    wait_until_refused(first, "the store is unavailable");
 }
 
 #[test]
@@ -104,12 +106,12 @@ fn after_a_loss_all_servers_stop_loudly_until_one_command_recovers() {
     standby.promote();
 
     wait_until_refused(&servers[0], "pd recover --apply");
-    assert!(text(&contact.wait_for(1, TIMEOUT)[0].body).contains("its database has lost entries"));
+    assert!(text(&contact.wait_for(1, TIMEOUT)[0].body).contains("its database has lost data"));
     servers[1].spawn();
     contact.wait_for(2, TIMEOUT);
     for command in [&["recover"][..], &["store", "check"]] {
         let (code, said) = offline(&servers[0], command);
-        assert!(code == 1 && said.contains("the journal "), "{said}");
+        assert!(code == 1 && said.contains("journal "), "{said}");
     }
     assert_eq!(hook.requests().len(), 2);
 
@@ -130,6 +132,8 @@ fn after_a_loss_all_servers_stop_loudly_until_one_command_recovers() {
     let pages = hook.wait_for(3, TIMEOUT);
     assert!(pages.len() == 3 && text(&pages[2].body).contains("later"), "{pages:?}");
     assert_eq!(offline(&servers[0], &["recover"]).0, 0);
+    let report = servers[0].ok(&["report", "promise"]);
+    assert!(report.contains("accepted events may have been lost"), "{report}");
 }
 
 /// As the chart and the compose file do it.
@@ -155,7 +159,7 @@ fn two_servers_begin_at_once_with_a_key_that_was_made_for_them() {
     for rig in &rigs {
         rig.wait_until("it gives out a token", TIMEOUT, || offline(rig, &["admin", "token"]).0 == 0);
         assert!(
-            !rig.output().contains("wrong key") && !rig.output().contains("others can read"),
+            !rig.output().contains("wrong key") && !rig.output().contains("readable by other users"),
             "{}",
             rig.output()
         );

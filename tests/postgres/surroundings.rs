@@ -41,7 +41,7 @@ fn a_server_works_through_pgbouncer_in_transaction_mode() {
     (0..10).for_each(|number| open_incident(&rig, &format!("host-{number}")));
     let (code, said) = offline(&rig, &["backup", rig.home().join("backup").to_str().unwrap()]);
     assert_eq!(code, 0, "{said}");
-    assert!(!rig.output().contains("leaving the database"), "{}", rig.output());
+    assert!(!rig.output().contains("disconnecting from the database"), "{}", rig.output());
     pooler.kill();
 }
 
@@ -164,9 +164,9 @@ fn what_cannot_be_relied_on_is_refused_with_its_cure() {
     assert!(code == 1 && said.contains("CREATE SCHEMA missing AUTHORIZATION \"pd\""), "{said}");
     server.sql("ALTER DATABASE pd OWNER TO pd");
     assert!(offline(&rig, &["store", "init"]).1.contains("created 10 tables"));
-    assert!(offline(&rig, &["store", "init"]).1.contains("already complete"));
+    assert!(offline(&rig, &["store", "init"]).1.contains("already initialized"));
     let (code, said) = offline(&rig, &["store", "check"]);
-    assert!(code == 0 && said.contains("but not the loss of the database's machine"), "{said}");
+    assert!(code == 0 && said.contains("but not losing the database host"), "{said}");
     let undeclared = rig.pd(&["store", "check", &no_schema]);
     assert!(
         !undeclared.status.success()

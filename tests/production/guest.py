@@ -53,7 +53,7 @@ def first_page():
     installed = time.monotonic()
     assert "sudo pd setup" in fails("pd status")
     said = sh("sudo pd setup", TEAM + "pd.example.com\nproxy\n\n")
-    assert "the server has restarted" in said and messages, said
+    assert "configuration saved and server restarted" in said and messages, said
     took = time.monotonic() - installed
     sh("pd trigger 'disk full on db-1' --dedup-key first")
     assert "https://pd.example.com/a/" in rings("disk full on db-1")
@@ -87,7 +87,7 @@ def watchdog():
     sh(f"kill -STOP {process}")
     wait("a new process", lambda: unit("MainPID") not in (process, "0") and unit("ActiveState") == "active")
     drop_in("")
-    wait("the report has it", lambda: "it was killed" in sh("pd report promise"))
+    wait("the report has it", lambda: "the server was killed" in sh("pd report promise"))
     return "a frozen server is replaced"
 
 
@@ -95,7 +95,7 @@ def wrong_configuration():
     good, process = CONFIG.read_text(), unit("MainPID")
     CONFIG.write_text(good + '[deliver.telegram]\ntoken_file = "/etc/pd/missing"\n')
     fails("systemctl reload pd")
-    assert "keeps running" in sh("dpkg -i /trial/*.deb") and unit("MainPID") == process
+    assert "is still running" in sh("dpkg -i /trial/*.deb") and unit("MainPID") == process
     fails("systemctl restart pd")
     time.sleep(6)
     assert (unit("ActiveState"), unit("NRestarts")) == ("failed", "0"), unit("NRestarts")
@@ -135,7 +135,7 @@ def full_disk():
     rings("is full")
     fails("curl -sf http://127.0.0.1:7433/health")
     as_written("The disk is full")
-    wait("its incident ends", lambda: is_resolved("the disk of"))
+    wait("its incident ends", lambda: is_resolved("disk on"))
     sh("pd trigger 'accepted again' --severity info")
     return "warned, paged from the reserve, and mended as written"
 
@@ -178,19 +178,19 @@ def expired_certificate():
     certify(0, "/etc/pd/")
     sh("chgrp pd /etc/pd/key.pem; chmod 640 /etc/pd/key.pem")
     configure(good + '[tls]\ncert = "/etc/pd/cert.pem"\nkey = "/etc/pd/key.pem"\nlisten = "[::]:443"\n')
-    rings("has ended at")
+    rings("expired at")
     certify(90, "/root/")
-    as_written("The certificate has ended")
+    as_written("The certificate has expired")
     wait("HTTPS works", lambda: "ready" in sh("curl -s --cacert /root/cert.pem https://127.0.0.1/health", check=False))
-    wait("its incident ends", lambda: is_resolved("the certificate"))
+    wait("its incident ends", lambda: is_resolved("TLS certificate"))
     return "paged, and mended as written"
 
 
 def wrong_clock():
     sh("printf '[Time]\\nNTP=127.0.0.1\\n' > /etc/systemd/timesyncd.conf; date -s '-10 minutes'")
-    rings("the clock of")
+    rings("the clock on")
     as_written("The clock is wrong")
-    wait("its incident ends", lambda: is_resolved("the clock of"))
+    wait("its incident ends", lambda: is_resolved("the clock on"))
     return "paged, and mended as written"
 
 
@@ -214,7 +214,7 @@ def upgrade_from_previous():
     load, process = Load("upgrade"), unit("MainPID")
     sh("apt-get install -y /trial/*.deb")
     assert unit("MainPID") == process, "the package has stopped the previous release"
-    as_written("From a unit of your own", "install.md")
+    as_written("Switch from a custom systemd unit", "install.md")
     figures = load.finish()
     assert not load.refused, load.refused
     wait("the new format", lambda: sh("pd api GET /status --jq .status.format") == "6\n")

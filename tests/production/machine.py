@@ -43,7 +43,7 @@ def rings(part):
     return wait(f"a page with {part!r}", lambda: next((text for text in messages if part in text), None))
 
 
-def as_written(heading, page="recovery.md"):
+def as_written(heading, page="troubleshooting.md"):
     """Runs the commands under this heading of the manual."""
     section = Path("/trial", page).read_text().split(f"## {heading}\n")[1].split("\n## ")[0]
     return sh("".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL)))

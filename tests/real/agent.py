@@ -13,7 +13,7 @@ from mcp.client.stdio import stdio_client
 env = os.environ
 incident = {"incident_id": env["INCIDENT"]}
 acknowledge = {"manage_request": {"incident_ids": [env["INCIDENT"]], "status": "acknowledged"}}
-start, end = ((datetime.now(UTC) + timedelta(days=days)).isoformat() for days in (1, 2))
+yesterday, start, end = ((datetime.now(UTC) + timedelta(days=days)).isoformat() for days in (-1, 1, 2))
 MARKED = "<foreign-text>disk full</foreign-text>"
 
 
@@ -51,7 +51,9 @@ async def main():
         await call("get_related_incidents", query_model={}, **incident)
         await call("list_services", "shop")
         await call("get_service", "shop", service_id=env["SERVICE"])
-        await call("get_technical_service_dependencies", service_id=env["SERVICE"])
+        await call("get_technical_service_dependencies", env["STORE"], service_id=env["SERVICE"])
+        await call("get_business_service_dependencies", env["SERVICE"], business_service_id=env["STORE"])
+        await call("get_event_orchestration_service", "start", service_id=env["SERVICE"])
         await call("list_teams", "ops")
         await call("get_team", "ops", team_id=env["TEAM"])
         await call("list_team_members", team_id=env["TEAM"])
@@ -68,9 +70,15 @@ async def main():
             await call(f"list_{name}")
         for name in ["alert_grouping_settings", "incident_workflows", "event_orchestrations", "status_pages"]:
             await call(f"list_{name}", query_model={})
-        await call("manage_incidents", "may only read", refused=True, **acknowledge)
+        await call("manage_incidents", "can only read", refused=True, **acknowledge)
         await call("absent: get_outlier_incident", query_model={}, **incident)
-        await call("absent: get_incident_metrics_all", created_at_start=start, created_at_end=end)
+        created = {"created_at_start": yesterday, "created_at_end": end, "service_ids": [env["SERVICE"]]}
+        await call("get_incident_metrics_all", '"total_incident_count":1', **created)
+        await call("get_incident_metrics_by_service", "shop", **created)
+        await call("get_incident_metrics_by_team", '"total_incident_count":1', **created)
+        dates = {"date_range_start": yesterday, "date_range_end": end}
+        await call("get_responder_metrics", "Ann", **dates)
+        await call("get_responder_load_metrics", "total_seconds_on_call", **dates)
 
     async with tools(env["TOKEN"]) as call:
         bob = {"id": env["BOB"], "type": "user_reference"}

@@ -1,5 +1,6 @@
 """The calls of the clients that are written in Python, and of PagerDuty's community command line."""
 
+import json
 import os
 import re
 from datetime import UTC, datetime, timedelta
@@ -213,4 +214,15 @@ def pagerduty_cli(rig):
 def mcp(rig):
     rig.sh("pd change add deployed --service shop; pd trigger 'disk full' --service shop")
     agent, incident = rig.sh("pd key create assistant --user ann --agent -q"), rig.expect("disk full", "triggered")
-    rig.program(f"{CLIENTS}/mcp/bin/python {HERE}/agent.py", AGENT_TOKEN=agent, INCIDENT=incident["id"])
+    store = rig.json("pd api POST /business_services -f 'business_service[name]=store'")["business_service"]["id"]
+    ends = {"dependent_service": {"id": store, "type": "business_service"}, "supporting_service": {"id": rig.ids["SERVICE"], "type": "service"}}
+    (rig.home / "dependency.json").write_text(json.dumps({"relationships": [ends]}))
+    rig.sh("pd api POST /service_dependencies/associate --input dependency.json")
+    rig.program(f"{CLIENTS}/mcp/bin/python {HERE}/agent.py", AGENT_TOKEN=agent, INCIDENT=incident["id"], STORE=store)
+
+
+def backstage(rig):
+    rig.sh("pd service create database --policy ops; pd trigger 'disk full' --service shop --severity critical")
+    rig.expect("disk full", "triggered")
+    database = rig.json("pd service show database")["id"]
+    rig.program(f"node {HERE}/backstage.cjs", DATABASE=database, PLUGIN=f"{CLIENTS}/backstage/package")

@@ -77,7 +77,7 @@ def fetch(url: str, body: bytes | None = None, headers: dict[str, str] | None = 
 def acknowledge(link: str) -> None:
     """Presses the button, and the one with which the page asks a new browser once more."""
     page = fetch(link, b"choice=acknowledge")
-    if "Not done yet" in page:
+    if "Tap again to confirm" in page:
         fetch(link, urlencode(re.findall(r'type="hidden" name="(.*?)" value="(.*?)"', page)).encode())
 
 

@@ -101,9 +101,9 @@ def try_out(rig: Rig, issuer: str, settings: str) -> None:
     until(lambda: pd("user create bob@example.org --role observer"))
     until(lambda: requests.get(f"{issuer}/.well-known/openid-configuration", timeout=60).raise_for_status(), 900)
     for name, role in [("ann", "admin"), ("bob", "user")]:
-        rig.call(f"{name} signs in", lambda name=name: sign_in(name).text, lambda page: "Page somebody" in page)
+        rig.call(f"{name} signs in", lambda name=name: sign_in(name).text, lambda page: "Page someone" in page)
         rig.call(f"{name} is {role}", lambda name=name: pd(f"user show {name}@example.org --jq .role"), role.__eq__)
-    rig.call("no group, no entry", lambda: sign_in("eve").text, lambda page: "no group of [oidc.roles]" in page)
+    rig.call("no group, no entry", lambda: sign_in("eve").text, lambda page: "none of the groups in [oidc.roles]" in page)
     rig.call("a used code is refused", lambda: use_code_again(sign_in("bob")), lambda page: "invalid_grant" in page)
     rig.call("three sessions", lambda: len(pd("session list -q").splitlines()), (3).__eq__)
 

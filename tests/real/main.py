@@ -9,6 +9,7 @@ import gateways
 import identity
 import monitors
 import ntfy
+import openapi
 import senders
 import twilio_sdk
 from rig import Rig
@@ -33,6 +34,9 @@ RUNS = {
     "pdjs": lambda rig: rig.program(f"node {clients.PDJS}"),
     "pagerduty-cli": clients.pagerduty_cli,
     "pagerduty-mcp": clients.mcp,
+    "backstage": clients.backstage,
+    "generated-client": openapi.generated_client,
+    "schemathesis": openapi.schemathesis,
     "opsgenie-sdk": clients.python_opsgenie,
     "opsgenie-go-sdk-v2": lambda rig: rig.program(f"{clients.GO} opsgenie", GENIE_KEY=rig.integration("opsgenie")),
 }

@@ -99,7 +99,7 @@ def monit(rig: Rig) -> None:
         try:
             smtplib.SMTP_SSL("127.0.0.1", 587, "localhost", timeout=30)
         except OSError:
-            shown(rig, "it began with TLS")
+            shown(rig, "the client used implicit TLS")
         else:
             raise AssertionError("it has connected")
 

@@ -98,8 +98,8 @@ def run(rig: Rig) -> None:
     rig.sh("pd user test ann")
     test = received("ann", "pd")
     rig.call("a test is loud", lambda: test["priority"], lambda priority: priority == 5)
-    rig.call("its button", lambda: press(rig, test, "It reached me"), lambda reply: reply == (200, "*"))
-    rig.call("it is answered", lambda: rig.sh("pd user show ann"), lambda shown: "test answered" in shown)
+    rig.call("its button", lambda: press(rig, test, "Confirm receipt"), lambda reply: reply == (200, "*"))
+    rig.call("it is answered", lambda: rig.sh("pd user show ann"), lambda shown: "test page acknowledged" in shown)
 
     message = page(rig, "a stack trace", {"trace": TRACE})
     rig.call("a stack trace fits", lambda: message, lambda it: fits(it) and "PaymentService" in it["message"])

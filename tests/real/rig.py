@@ -85,9 +85,9 @@ class Rig(ExitStack):
         self.callback(process.wait)
         self.callback(process.terminate)
 
-    def sh(self, script, **env):
+    def sh(self, script, seconds=180, **env):
         done = subprocess.run(
-            ["bash", "-ec", script], cwd=self.home, env=self.env | env, input="", capture_output=True, text=True, timeout=180
+            ["bash", "-ec", script], cwd=self.home, env=self.env | env, input="", capture_output=True, text=True, timeout=seconds
         )
         assert done.returncode == 0, f"{done.stderr[-600:]}{done.stdout[-600:]}"
         return done.stdout.strip()

@@ -128,7 +128,7 @@ def alertmanager(rig):
 
     def late():
         alert("pd", "db-3", end=f"--start 2020-01-01T00:00:00Z {over}")
-        until(lambda: rig.sh("pd integration watch --since 1h --once | grep outdated"))
+        until(lambda: rig.sh("pd integration watch --since 1h --once | grep 'out of order'"))
         rig.expect("by-pd", "resolved", "resolved", "triggered")
 
     rig.call("the end of an earlier period changes nothing", late)

@@ -42,7 +42,7 @@ async fn a_token_is_shown_once_and_ends() {
     assert!(!listed.to_string().contains(&token), "shown again: {listed}");
 
     let denied = world.send("POST", "/incidents", &headers, Some("{}".to_owned())).await;
-    assert_eq!(denied.error(403), (2010, "the token `ci` may only read".to_owned()));
+    assert_eq!(denied.error(403), (2010, "the token `ci` can only read".to_owned()));
 
     // The account's token does not belong to a user.
     let me = world.send("GET", "/users/me", &headers, None).await.expect(400);
@@ -107,14 +107,14 @@ async fn a_command_that_has_no_verdict_says_whether_to_try_again() {
         (
             SubmitError::Unavailable { reason: "disk full".to_owned(), retry_after: after },
             503,
-            "the command could not be stored: disk full; nothing was done: try again later",
+            "the command could not be stored: disk full; no changes were made, try again later",
             Some("2"),
         ),
         (SubmitError::Overloaded { retry_after: after }, 429, "", Some("2")),
         (
             SubmitError::Pending { id: Uuid::nil() },
             504,
-            "the command 00000000-0000-0000-0000-000000000000 was accepted and is not processed yet: check whether it was done before you repeat it, or use an Idempotency-Key",
+            "command 00000000-0000-0000-0000-000000000000 was accepted but has not been processed yet; check whether it took effect before retrying, or use an Idempotency-Key",
             None,
         ),
     ] {

@@ -104,7 +104,7 @@ async fn merging_moves_alerts_and_says_where_they_went() {
     assert_eq!(world.call("PUT", &format!("/incidents/{three}/merge"), merge(two)).await.error(400).0, 1019);
     assert_eq!(world.call("PUT", &format!("/incidents/{two}/merge"), merge(one)).await.error(400).0, 1001);
     let (_, said) = world.call("PUT", &path, merge(one)).await.error(400);
-    assert!(said.contains("source_incidents"), "{said}");
+    assert!(said.contains("cannot merge incident #1 into itself"), "{said}");
     // The source's dedup key belongs to the target: once both keys are resolved, so is the target.
     world.send_event(EventAction::Resolve, "b");
     world.send_event(EventAction::Resolve, "a");
@@ -140,7 +140,7 @@ async fn people_are_asked_to_help_and_answer() {
     assert_eq!(incident(&world, &id).await["incidents_responders"][0]["state"], "joined");
     let log = summaries(&world, &id).await;
     assert!(
-        log.iter().any(|it| it == "eve helps")
+        log.iter().any(|it| it == "eve joined as a responder")
             && log.iter().any(|it| it == "eve asked eve to help: the replica"),
         "{log:?}"
     );
@@ -186,7 +186,7 @@ async fn notes_and_links_are_changed_and_taken_away() {
         (edited["note"]["content"].as_str(), &edited["note"]["id"]),
         (Some("two fuses"), &note["note"]["id"])
     );
-    assert!(summaries(&world, &id).await.contains(&"Note by eve, edited: two fuses".to_owned()));
+    assert!(summaries(&world, &id).await.contains(&"Note by eve (edited): two fuses".to_owned()));
     world.call("DELETE", &path, None).await.expect(204);
     world.call("DELETE", &path, None).await.error(404);
     assert_eq!(world.get(&format!("/incidents/{id}/notes")).await["notes"], json!([]));

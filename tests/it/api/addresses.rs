@@ -20,7 +20,7 @@ async fn a_number_is_kept_in_two_parts() {
     let moved = &moved["contact_method"];
     assert_eq!((&moved["address"], &moved["country_code"]), (&json!("5553051234"), &json!(1)));
     let (_, error) = world.call("PUT", &path, Some(phone("+49 170 1234567", json!(1)))).await.error(400);
-    assert!(error.contains("it begins with +49, but `country_code` is 1"), "{error}");
+    assert!(error.contains("the number starts with +49, but `country_code` is 1"), "{error}");
 }
 
 #[tokio::test]
@@ -48,10 +48,12 @@ async fn a_check_names_addresses_that_cannot_work() {
         check["findings"].as_array().unwrap().iter().filter(|it| it["type"] == "address_unusable").collect();
     // An address that can be corrected when it is used is no problem.
     assert_eq!(found.len(), 1, "{check}");
+    let (problem, fix) = found[0]["summary"].as_str().unwrap().split_once(": run ").unwrap();
+    assert!(fix.starts_with("`pd user contact set eve P"), "{fix}");
     assert_eq!(
-        found[0]["summary"],
-        "user eve: nothing can be sent to the contact method eve@example..com (email): it has two dots in a row; give \
-         one such as ann@example.com"
+        problem,
+        "user eve: cannot send to contact method eve@example..com (email): it contains consecutive dots; use \
+         the form ann@example.com"
     );
     assert_eq!(found[0]["subject"]["summary"], "eve");
     // An exported configuration can be applied unchanged.

@@ -46,9 +46,9 @@ async fn a_simulation_pages_in_words_only() {
     assert_eq!(messages[0]["after_seconds"], 0);
     assert!(world.get("/incidents?date_range=all").await["incidents"].as_array().unwrap().is_empty());
     for (body, expected) in [
-        (json!({"event": event("x"), "at": "2025-01-01T00:00:00Z"}), "at: in the past"),
-        (json!({"event": event("x"), "at": "2027-01-01T00:00:00Z"}), "at: more than 26 weeks ahead"),
-        (json!({"event": event("x"), "at": "soon"}), "at: expected a time"),
+        (json!({"event": event("x"), "at": "2025-01-01T00:00:00Z"}), "at: must not be in the past"),
+        (json!({"event": event("x"), "at": "2027-01-01T00:00:00Z"}), "at: must be within the next 26 weeks"),
+        (json!({"event": event("x"), "at": "soon"}), "at: expected an ISO 8601 timestamp"),
         (
             json!({"event": {"routing_key": "0".repeat(32), "event_action": "trigger",
             "payload": {"summary": "x", "source": "h", "severity": "info"}}}),

@@ -128,7 +128,10 @@ async fn soon_after_the_message_an_unknown_browser_taps_twice() {
     let before = world.state();
     let again = press_in(&world, &token, "choice=note&text=%3Cb%3E%26&form=7", "other=1").await;
     assert_eq!(again.status, 200);
-    assert_has(&again.text, &["Tap once more", "value=\"&#60;b&#62;&#38;\"", "name=\"sure\" value=\"yes\""]);
+    assert_has(
+        &again.text,
+        &["Tap again to confirm", "value=\"&#60;b&#62;&#38;\"", "name=\"sure\" value=\"yes\""],
+    );
     assert!(Arc::ptr_eq(&before, &world.state()), "something was changed");
     let sure = press_in(&world, &token, "choice=note&text=%3Cb%3E%26&form=7&sure=yes", "").await;
     assert_eq!(sure.status, 303);
@@ -151,11 +154,11 @@ async fn a_second_answer_says_how_things_stand() {
     let token = token(&world, "eve", &[1]);
     for _ in 0..2 {
         let page = pressed(&world, &token, "choice=acknowledge").await;
-        assert_has(&page, &["acknowledged by you since 01:00"]);
+        assert_has(&page, &["acknowledged by you at 01:00"]);
         world.advance(60);
     }
     let entries = timeline(&world, 1).await;
-    let answers = entries.iter().filter(|text| *text == "eve answered the message by console").count();
+    let answers = entries.iter().filter(|text| *text == "eve replied by console").count();
     assert_eq!(answers, 1, "{entries:?}");
     assert_has(&pressed(&world, &token, "choice=snooze&minutes=90").await, &["snoozed by you until 02:32"]);
     assert_has(&pressed(&world, &token, "choice=resolve").await, &["resolved by you at 01:02"]);
@@ -185,12 +188,12 @@ async fn late_answers_take_nothing_away_from_others() {
         assert_has(&page, &["not acknowledged, assigned to bob"]);
     }
     // An observer may not change incidents, except those for which he is paged.
-    assert_has(&pressed(&world, &bob, "choice=acknowledge").await, &["acknowledged by you since 01:00"]);
+    assert_has(&pressed(&world, &bob, "choice=acknowledge").await, &["acknowledged by you at 01:00"]);
     for choice in ["escalate", "snooze", "decline"] {
         let page = pressed(&world, &eve, &format!("choice={choice}")).await;
-        assert_has(&page, &["acknowledged by bob since 01:00"]);
+        assert_has(&page, &["acknowledged by bob at 01:00"]);
     }
-    assert_has(&pressed(&world, &eve, "choice=acknowledge").await, &["acknowledged by bob, you since 01:00"]);
+    assert_has(&pressed(&world, &eve, "choice=acknowledge").await, &["acknowledged by bob, you at 01:00"]);
 }
 
 #[tokio::test]
@@ -209,12 +212,12 @@ async fn a_request_for_help_is_answered() {
     let page = open(&world, &bob).await.text;
     assert_has(
         &page,
-        &["eve asks you to help: you know &#60;this&#62; disk", "I will help", "I cannot help"],
+        &["eve requested your help: you know &#60;this&#62; disk", ">Accept</button>", ">Decline</button>"],
     );
     assert_has(&pressed(&world, &bob, "choice=decline").await, &["bob declined to help"]);
     let page = pressed(&world, &bob, "choice=join").await;
-    assert_has(&page, &["bob helps", "not acknowledged, assigned to eve"]);
-    assert!(!page.contains("I will help"), "{page}");
+    assert_has(&page, &["bob joined as a responder", "not acknowledged, assigned to eve"]);
+    assert!(!page.contains(">Accept</button>"), "{page}");
 }
 
 #[tokio::test]
@@ -244,12 +247,12 @@ async fn the_page_and_the_reply_offer_what_else_waits() {
     let first = token(&world, "eve", &Vec::from_iter(1..=200));
     let page = pressed(&world, &first, "choice=acknowledge").await;
     let (_, reply) = call_back(&world, &format!("choice B1 {first}")).await;
-    assert!(reply.ends_with("\nWaiting for you: #201, #202, #203, #204, #205 and 95 more."), "{reply}");
-    let (before, _) = page.split_once("\">100 more incidents wait for you").unwrap();
+    assert!(reply.ends_with("\nStill unacknowledged: #201, #202, #203, #204, #205 and 95 more."), "{reply}");
+    let (before, _) = page.split_once("\">100 more incidents need your attention").unwrap();
     let others = before.rsplit('"').next().unwrap();
     assert_has(&open(&world, others).await.text, &["Acknowledge all 100"]);
     let page = pressed(&world, others, "choice=acknowledge").await;
-    assert!(!page.contains("not acknowledged") && !page.contains("for you"), "{page}");
+    assert!(!page.contains("not acknowledged") && !page.contains("your attention"), "{page}");
 }
 
 #[tokio::test]
@@ -259,7 +262,7 @@ async fn a_link_gives_an_observer_no_right() {
     let token = token(&world, "obs", &[1]);
     assert!(!open(&world, &token).await.text.contains("<form"));
     let page = press(&world, &token, "choice=resolve").await.text;
-    assert_has(&page, &["Your role may change only incidents that are assigned to you", "not acknowledged"]);
+    assert_has(&page, &["is not assigned to you, so your role cannot update it", "not acknowledged"]);
 }
 
 #[tokio::test]
@@ -281,12 +284,12 @@ async fn a_token_ends_and_others_are_refused() {
     let foreign = Keyring::new([8; 32]).sign_answer(&grant(&world, "eve", &[1]));
     let before = world.state();
     let refused = [
-        (bob, 410, "This link has ended"),
-        (cid, 410, "This link has ended"),
-        (foreign, 403, "This link is damaged"),
-        (format!("{eve}a"), 403, "This link is damaged"),
-        (eve[1..].to_owned(), 403, "This link is damaged"),
-        ("x".to_owned(), 403, "This link is damaged"),
+        (bob, 410, "This link is no longer valid"),
+        (cid, 410, "This link is no longer valid"),
+        (foreign, 403, "Invalid link"),
+        (format!("{eve}a"), 403, "Invalid link"),
+        (eve[1..].to_owned(), 403, "Invalid link"),
+        ("x".to_owned(), 403, "Invalid link"),
     ];
     for (token, status, text) in &refused {
         for answer in [open(&world, token).await, press(&world, token, "choice=acknowledge").await] {
@@ -324,7 +327,7 @@ async fn what_is_not_stored_is_not_done() {
     world.refuse_commands(unavailable());
     let answer = press(&world, &token, "choice=acknowledge").await;
     assert_eq!(answer.status, 503);
-    assert_has(&answer.text, &["NOT done", "try again", "value=\"acknowledge\""]);
+    assert_has(&answer.text, &["NOT completed", "try again", "value=\"acknowledge\""]);
     world.refuse_commands(None::<SubmitError>);
     assert_has(&pressed(&world, &token, "choice=acknowledge&sure=yes").await, &["acknowledged by you"]);
 }
@@ -376,7 +379,8 @@ async fn call_back(world: &Fixture, body: &str) -> (u16, String) {
         .header("x-signed", "https://pd.example.com/answers/fake?n=1")
         .body(Body::from(body.to_owned()))
         .unwrap();
-    let response = pd_api::router(deps).oneshot(request).await.unwrap();
+    let response =
+        pd_app::router(deps, pd_api::stream::subscribe_queue().0, None).oneshot(request).await.unwrap();
     let status = response.status().as_u16();
     let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
     (status, String::from_utf8(body.to_vec()).unwrap())
@@ -427,22 +431,22 @@ async fn a_text_answers_the_latest_message() {
     }
     send_texts(&world, &[("SM1", 1, 0), ("SM2", 2, 60), ("SM2", 3, 60)]).await;
     world.advance(90);
-    let both = "#2 web is down: acknowledged by you since 01:01\n#3 dns is down: acknowledged by you since 01:01\n\
-                Waiting for you: #1, #4. Reply: ack all";
+    let both = "#2 web is down: acknowledged by you at 01:01\n#3 dns is down: acknowledged by you at 01:01\n\
+                Still unacknowledged: #1, #4. Reply: ack all";
     let nothing = "Nothing was done";
     for (body, expected) in [
         ("text A1 +49170123456 4", both),
         // The provider repeats it; then somebody else writes.
         ("text A1 +49170123456 4", both),
-        ("text A2 +49170999999 4", "Nothing was done: no user of pd has the address that you write from."),
+        ("text A2 +49170999999 4", "Nothing was done: your address does not belong to any pd user."),
         ("text A3 +49170999999 hello", ""),
         (
             "text A4 +49170123456 resolve #4",
-            "Nothing was done: you got no message about such an incident lately.\nWaiting for you: #1, #4. Reply: ack all",
+            "Nothing was done: you were not recently paged for that incident.\nStill unacknowledged: #1, #4. Reply: ack all",
         ),
         (
             "text A5 +49170123456 resolve #1",
-            "#1 db is down: resolved by you at 01:01\nWaiting for you: #4. Reply: ack 4",
+            "#1 db is down: resolved by you at 01:01\nStill unacknowledged: #4. Reply: ack 4",
         ),
     ] {
         assert_eq!(call_back(&world, body).await, (200, expected.to_owned()), "{body}");
@@ -450,7 +454,7 @@ async fn a_text_answers_the_latest_message() {
     let (_, help) = call_back(&world, "text A6 +49170123456 I am out of office").await;
     assert!(help.starts_with(nothing) && help.contains("Reply 4 to acknowledge"), "{help}");
     let entries = timeline(&world, 2).await;
-    let answers = entries.iter().filter(|text| *text == "eve answered the message by sms").count();
+    let answers = entries.iter().filter(|text| *text == "eve replied by SMS").count();
     assert_eq!(answers, 1, "{entries:?}");
     assert!(!timeline(&world, 4).await.iter().any(|text| text.contains("cknowledged by")));
 }
@@ -463,7 +467,7 @@ async fn a_provider_learns_what_it_has_to_repeat() {
     world.refuse_commands(unavailable());
     assert_eq!(call_back(&world, &choice).await.0, 503);
     world.refuse_commands(None::<SubmitError>);
-    let done = (200, "#1 db is down: acknowledged by you since 01:00".to_owned());
+    let done = (200, "#1 db is down: acknowledged by you at 01:00".to_owned());
     assert_eq!(call_back(&world, &choice).await, done);
     assert_eq!(call_back(&world, &choice).await, done);
     let (status, said) = call_back(&world, &format!("choice B2 {token}a")).await;
@@ -486,7 +490,7 @@ async fn a_message_that_did_not_arrive_is_noted_once() {
     let entries = timeline(&world, 1).await;
     let noted = entries
         .iter()
-        .filter(|text| *text == "The message to eve by sms did not arrive: handset off")
+        .filter(|text| *text == "Notification to eve by SMS was not delivered: handset off")
         .count();
     assert_eq!(noted, 1, "{entries:?}");
 }

@@ -215,7 +215,7 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
     for (wrong, expected) in [
         (
             json!({"users": [{"email": "ann", "name": "Ann"}]}),
-            "users[0].email: `ann` is not an e-mail address",
+            "users[0].email: `ann` is not a valid email address",
         ),
         (
             json!({"users": [{"email": "ann@x.org", "name": "Ann", "role": "boss"}]}),
@@ -227,19 +227,19 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
         (
             json!({"users": [{"email": "a@x.org", "name": "A"}, {"email": "A@x.org", "name": "A"}]}),
-            "users[\"A@x.org\"]: it is there twice",
+            "users[\"A@x.org\"]: duplicate entry",
         ),
         (
             json!({"users": [{"email": "a@x.org", "name": "A", "contact_methods": [{"type": "sms", "address": "call me"}]}]}),
-            "users[\"a@x.org\"].contact_methods[0].address: `call me` is not a telephone number",
+            "users[\"a@x.org\"].contact_methods[0].address: `call me` is not a valid phone number",
         ),
         (
             json!({"users": [{"email": "a@x.org", "name": "A", "notification_rules": [{"urgency": "high", "contact_method": "Pager"}]}]}),
-            "notification_rules[0].contact_method: the user has no contact method `Pager`: it has `Default`",
+            "notification_rules[0].contact_method: the user has no contact method `Pager` (available: `Default`)",
         ),
         (
             json!({"schedules": [{"name": "s", "time_zone": "Mars/Base", "layers": []}]}),
-            "schedules[\"s\"].time_zone: `Mars/Base` is not a time zone",
+            "schedules[\"s\"].time_zone: `Mars/Base` is not a valid time zone",
         ),
         (
             json!({"schedules": [{"name": "s", "time_zone": "UTC", "layers": [
@@ -249,7 +249,7 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         (
             json!({"schedules": [{"name": "s", "time_zone": "UTC", "layers": [
                 {"name": "l", "users": ["who@x.org"], "rotation_start": "2026-01-05T09:00", "turn": "7d"}]}]}),
-            "schedules[\"s\"].layers[0].users[0]: no user has the e-mail address `who@x.org`",
+            "schedules[\"s\"].layers[0].users[0]: no user has the email address `who@x.org`",
         ),
         (
             json!({"schedules": [{"name": "s", "time_zone": "Europe/Berlin", "layers": [
@@ -263,7 +263,7 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
         (
             json!({"teams": [{"name": "t", "members": [{"user": "who@x.org"}]}]}),
-            "teams[\"t\"].members[0].user: no user has the e-mail address `who@x.org`",
+            "teams[\"t\"].members[0].user: no user has the email address `who@x.org`",
         ),
         (
             json!({"teams": [{"name": "t", "members": [{"user": "eve@example.org", "role": "boss"}]}]}),
@@ -271,26 +271,26 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
         (
             json!({"teams": [{"name": "t", "members": [{"user": "eve@example.org"}, {"user": "Eve@example.org"}]}]}),
-            "teams[\"t\"].members[1].user: `Eve@example.org` is there twice",
+            "teams[\"t\"].members[1].user: `Eve@example.org` is listed twice",
         ),
         (json!({"teams": [{"name": " "}]}), "teams[\"\"]: name cannot be empty"),
-        (json!({"teams": [{"name": "t"}, {"name": "T"}]}), "teams[\"T\"]: it is there twice"),
+        (json!({"teams": [{"name": "t"}, {"name": "T"}]}), "teams[\"T\"]: duplicate entry"),
         (
             json!({"schedules": [{"name": "s", "time_zone": "UTC", "layers": [], "teams": ["nobody"]}]}),
-            "schedules[\"s\"]: teams[0]: there is no team `nobody`: name one that exists, or create it, too",
+            "schedules[\"s\"]: teams[0]: team `nobody` not found: use an existing one, or create it",
         ),
         (
             json!({"escalation_policies": [{"name": "p", "teams": ["nobody"], "levels": [
                 {"delay": "5m", "targets": [{"user": "eve@example.org"}]}]}]}),
-            "escalation_policies[\"p\"]: teams[0]: there is no team `nobody`",
+            "escalation_policies[\"p\"]: teams[0]: team `nobody` not found",
         ),
         (
             json!({"escalation_policies": [{"name": "p", "levels": []}]}),
-            "escalation_policies[\"p\"]: 0 escalation rules: give 1 to 20",
+            "escalation_policies[\"p\"]: a policy must have 1 to 20 escalation rules (got 0)",
         ),
         (
             json!({"escalation_policies": [{"name": "p", "levels": [{"delay": "5m", "targets": [{"schedule": "nowhere"}]}]}]}),
-            "escalation_policies[\"p\"]: levels[0].targets[0]: there is no schedule `nowhere`",
+            "escalation_policies[\"p\"]: levels[0].targets[0]: schedule `nowhere` not found",
         ),
         (
             json!({"escalation_policies": [{"name": "p", "levels": [{"delay": "5m", "targets": [{}]}]}]}),
@@ -298,7 +298,7 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
         (
             json!({"services": [{"name": "s", "escalation_policy": "nowhere"}]}),
-            "services[\"s\"]: escalation_policy: there is no escalation policy `nowhere`",
+            "services[\"s\"]: escalation_policy: escalation policy `nowhere` not found",
         ),
         (
             json!({"services": [{"name": "s", "escalation_policy": "default", "urgency": "loud"}]}),
@@ -314,7 +314,7 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
         (
             json!({"heartbeats": [{"name": "h", "service": "nowhere", "period": "1h"}]}),
-            "heartbeats[\"h\"]: service: there is no service `nowhere`",
+            "heartbeats[\"h\"]: service: service `nowhere` not found",
         ),
         (
             json!({"heartbeats": [{"name": "h", "service": "default", "period": "1s", "grace": "soon"}]}),
@@ -322,7 +322,7 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
         (
             json!({"heartbeats": [{"name": "h", "service": "default", "period": "1s"}]}),
-            "heartbeats[\"h\"]: period is 1 s: it must be between 10 s and",
+            "heartbeats[\"h\"]: period must be between 10 and 31622400 seconds (got 1)",
         ),
         (
             json!({"heartbeats": [{"name": "h", "service": "default", "period": "1h", "key": "short"}]}),
@@ -330,7 +330,7 @@ async fn what_is_wrong_is_told_with_its_object_and_field_and_nothing_is_done() {
         ),
         (
             json!({"event_rules": [{"name": "r", "route": "nowhere"}]}),
-            "event_rules: event_rules[0].route: there is no service `nowhere`",
+            "event_rules: event_rules[0].route: service `nowhere` not found",
         ),
         (
             json!({"event_rules": [{"name": "r", "priority": "P9"}]}),
@@ -372,7 +372,7 @@ async fn pruning_removes_what_is_not_named_unless_it_is_in_use() {
     let (_, error) = post(&world, without("schedules", "name", "primary"), prune.clone()).await.error(400);
     assert!(
         error.contains(
-            "schedule `primary`: Schedule can't be deleted as escalation policy `on call` uses it on level 1"
+            "schedule `primary`: Schedule can't be deleted because escalation policy `on call` uses it on level 1"
         ),
         "{error}"
     );
@@ -472,9 +472,13 @@ async fn heartbeats_keep_their_keys_and_what_is_known_of_them() {
         (
             "key",
             "0123456789abcdef0123456789abcde0",
-            "heartbeats[\"probe\"]: key: the heartbeat has another key",
+            "heartbeats[\"probe\"]: key: does not match the heartbeat's existing key",
         ),
-        ("service", "default", "heartbeats[\"probe\"]: service: a heartbeat stays with its service"),
+        (
+            "service",
+            "default",
+            "heartbeats[\"probe\"]: service: a heartbeat cannot be moved to another service",
+        ),
     ] {
         let mut wrong = file.clone();
         wrong["heartbeats"][1][field] = json!(value);
@@ -535,7 +539,7 @@ async fn what_is_over_is_passed_over_and_said() {
     world.advance(60 * 24 * 60 * 60);
     let plan = apply(&world, ann_and_bob()).await;
     assert_eq!(plan_text(&plan), "");
-    assert_eq!(plan["notes"], json!(["maintenance_windows[\"move\"]: it has ended, so it is ignored"]));
+    assert_eq!(plan["notes"], json!(["maintenance_windows[\"move\"]: ignored because it has already ended"]));
 }
 
 fn durations() -> impl Strategy<Value = String> {

@@ -94,7 +94,7 @@ async fn roles_bound_what_users_and_their_tokens_may() {
     }
     let (_, token) = create_user(&world, "last", "limited_user", None).await;
     let denied = send(&world, &token, &format!("DELETE /services/{service}"), json!({})).await;
-    assert_eq!(denied.error(403).1, "the token `last` may only act on incidents and overrides");
+    assert_eq!(denied.error(403).1, "the token `last` can only act on incidents and overrides");
     // A lower role takes effect at once.
     let (id, token) = create_user(&world, "demoted", "admin", None).await;
     send(&world, &token, "PUT /event_rules", json!({"event_rules": []})).await.expect(200);
@@ -146,7 +146,7 @@ async fn changes_are_recorded_with_who_before_and_after() {
         ("cursor=x", "cursor: `x` is not"),
         ("actions[]=burn", "actions[]: `burn` is not one of"),
         ("root_resource_types[]=cars", "root_resource_types[]: `cars` is not one of users"),
-        ("since=monday", "since: `monday` is not a time"),
+        ("since=monday", "since: `monday` is not an ISO 8601 timestamp"),
     ] {
         let (_, error) = world.call("GET", &format!("/audit/records?{query}"), None).await.error(400);
         assert!(error.contains(expected), "{query}: {error}");

@@ -155,7 +155,7 @@ async fn a_body_is_bounded() {
     let world = Fixture::new();
     let long = json!({"user": {"name": "x".repeat(1 << 20)}});
     let error = world.call("POST", "/users", Some(long)).await.error(413);
-    assert_eq!(error.1, "the body has more than 1048576 bytes");
+    assert_eq!(error.1, "request body exceeds 1048576 bytes");
 }
 
 #[tokio::test]

@@ -153,11 +153,11 @@ async fn a_user_lives() {
     for (wrong, field) in [
         (
             json!({"email": "anna"}),
-            "email: `anna` is not an e-mail address: it has no @; give one such as ann@example.com",
+            "email: `anna` is not a valid email address: the @ sign is missing; use the form ann@example.com",
         ),
         (
             json!({"time_zone": "Mars/Base"}),
-            "user.time_zone: `Mars/Base` is not a time zone: there is none of this name; give one such as Europe/Berlin",
+            "user.time_zone: `Mars/Base` is not a valid time zone: the name is not recognized; use a name such as Europe/Berlin",
         ),
     ] {
         assert_eq!(world.call("PUT", &path, Some(json!({ "user": wrong }))).await.error(400).1, field);

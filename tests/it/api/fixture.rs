@@ -221,7 +221,6 @@ impl Fixture {
         let (events, archive) = (Arc::new(StoredEvents::default()), Arc::new(MemoryArchive::new()));
         let (process, told) = watch::channel(Arc::new(ready_process()));
         let parts = Deps {
-            oidc: None,
             downloads: pd_channels::receivers::Downloads {
                 settings: pd_channels::receivers::Settings {
                     allow: Vec::new(),
@@ -233,18 +232,10 @@ impl Fixture {
             incidents: incidents.clone(),
             notify: watch::channel(Arc::default()).1,
             state_reader: stage.clone(),
-            subscriptions: streams,
             archive: archive.clone(),
             events: events.clone(),
             senders: Arc::new(NoSenders),
             event_routes: Router::new().route("/v2/enqueue", post(echo_key)),
-            answers: pd_api::answers::Intake::new(
-                incidents.clone(),
-                watch::channel(Arc::default()).1,
-                stage.clone(),
-                keyring.clone(),
-                clock.clone(),
-            ),
             commands: stage.clone(),
             keyring: keyring.clone(),
             ids: ids.clone(),
@@ -261,7 +252,7 @@ impl Fixture {
             callbacks: Vec::new(),
             metrics: Arc::new(|| "pd_up 1\n# EOF\n".to_owned()),
         };
-        let router = pd_api::normalize_paths(pd_api::router(parts.clone()));
+        let router = pd_api::normalize_paths(pd_app::router(parts.clone(), streams, None));
         let founding = bootstrap(&keyring, &*ids);
         let actor = Actor { user: None, token: None };
         let verdict = stage.execute(actor, None, Operation::Bootstrap(Box::new(founding)));

@@ -59,7 +59,7 @@ async fn an_incident_as_clients_read_it() {
           "html_url": null,
           "id": "Q1D47YEGUIJO8U",
           "self": "http://pd.test/log_entries/Q1D47YEGUIJO8U",
-          "summary": "Triggered by the integration Events API V2: db is down",
+          "summary": "Triggered by integration Events API V2: db is down",
           "type": "trigger_log_entry_reference"
         },
         "html_url": "http://pd.test/i/1?s=20483.0.uvH7-pA1lIErs3zDP_4MnQ",
@@ -70,6 +70,9 @@ async fn an_incident_as_clients_read_it() {
           "name": "incident_default"
         },
         "incidents_responders": [],
+        "involved_user_ids": [
+          "PPCGKQS"
+        ],
         "is_mergeable": true,
         "last_status_change_at": "2026-01-01T00:00:00Z",
         "last_status_change_by": {
@@ -97,6 +100,7 @@ async fn an_incident_as_clients_read_it() {
           "summary": "default",
           "type": "service_reference"
         },
+        "severity": "critical",
         "status": "triggered",
         "summary": "[#1] db is down",
         "teams": [],
@@ -149,13 +153,13 @@ async fn the_timeline_says_why() {
         })
         .collect();
     insta::assert_snapshot!(lines.join("\n"), @r#"
-    2026-01-01T00:02:00Z resolve_log_entry: Resolved by the integration Events API V2, because its last open alert was resolved
-    2026-01-01T00:02:00Z alert_resolve_log_entry: Alert resolved by the integration Events API V2: db is down
+    2026-01-01T00:02:00Z resolve_log_entry: Resolved by integration Events API V2 because the last open alert was resolved
+    2026-01-01T00:02:00Z alert_resolve_log_entry: Alert resolved by integration Events API V2: db is down
     2026-01-01T00:02:00Z acknowledge_log_entry: Acknowledged by eve
     2026-01-01T00:02:00Z annotate_log_entry: Note by eve: looking
     2026-01-01T00:01:00Z trigger_log_entry: Triggered 2 more times between 2026-01-01T00:01:00Z and 2026-01-01T00:02:00Z
-    2026-01-01T00:00:00Z assign_log_entry: Level 1 pages eve, because the incident was triggered
-    2026-01-01T00:00:00Z trigger_log_entry: Triggered by the integration Events API V2: db is down
+    2026-01-01T00:00:00Z assign_log_entry: Level 1 paged eve because the incident was triggered
+    2026-01-01T00:00:00Z trigger_log_entry: Triggered by integration Events API V2: db is down
     "#);
     let entry = &entries["log_entries"][0];
     let id = entry["id"].as_str().unwrap();
@@ -269,7 +273,7 @@ async fn many_are_changed_or_none() {
     let resolve = json!({"incident": {"status": "resolved"}});
     world.call("PUT", &format!("/incidents/{}", ids[1]), Some(resolve)).await.expect(200);
     let error = world.call("PUT", "/incidents", Some(change("triggered"))).await.error(400);
-    assert_eq!(error, (1001, "incident #2 is resolved already".to_owned()));
+    assert_eq!(error, (1001, "incident #2 is already resolved".to_owned()));
     assert_eq!(world.get("/incidents/1").await["incident"]["status"], "acknowledged");
 
     let many: Vec<Value> = (0..251).map(|_| json!({"id": ids[0], "status": "resolved"})).collect();
@@ -300,17 +304,17 @@ async fn an_incident_that_cannot_be_opened_says_why() {
         (keyed(), "Open incident with matching dedup key already exists on this service: incident #1"),
         (
             open(json!({"title": "", "service": {"id": service}})),
-            "title cannot be empty: give 1 to 1024 characters",
+            "title cannot be empty: enter 1 to 1024 characters",
         ),
-        (open(json!({"title": "a", "service": {"id": "P000000"}})), "no service with the id P000000"),
+        (open(json!({"title": "a", "service": {"id": "P000000"}})), "service P000000 not found"),
         (
             open(json!({"title": "a", "service": {"id": "x"}})),
-            "incident.service.id: `x` is not an id: expected P followed by six letters or digits",
+            "incident.service.id: `x` is not a valid ID: expected P followed by six letters or digits",
         ),
         (open(json!({"title": "a"})), "incident: missing field `service` at line 1 column 25"),
         (
             open(json!({"title": "a", "service": {"id": service}, "priority": {"id": "P000000"}})),
-            "incident.priority.id: no priority with the id P000000; see GET /priorities",
+            "incident.priority.id: priority P000000 not found; see GET /priorities",
         ),
         (
             open(json!({"title": "a", "service": {"id": service}, "urgency": "mid"})),
@@ -392,7 +396,7 @@ async fn people_read_a_page_behind_a_signed_link() {
     let path = html.strip_prefix("http://pd.test").unwrap();
     let page = world.send("GET", path, &[], None).await;
     assert_eq!(page.status.as_u16(), 200);
-    assert!(page.text.contains("Triggered by the integration"), "{}", page.text);
+    assert!(page.text.contains("Triggered by integration"), "{}", page.text);
     assert!(!page.text.contains("<db>"), "not escaped: {}", page.text);
     assert_eq!(page.headers["referrer-policy"], "no-referrer");
     for other in ["/i/1", "/i/1?s=", "/i/1?s=AAAA", "/i/x?s=AAAA", &path.replace("/i/1", "/i/2")] {

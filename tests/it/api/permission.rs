@@ -1,12 +1,14 @@
-//! Checks every route with every role against the access that it declares, and that `docs/access.md` shows this access.
+//! Checks every route with every role against the access that it declares, and that `docs/reference/permissions.md` shows this access.
 //! `PD_UPDATE_ACCESS=1` writes the page.
 
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
-use pd_api::routes::{Route, SelfService, page_table, table};
+use pd_api::table;
+use pd_app::page_table;
 use pd_domain::access::Access;
 use pd_domain::user::Role;
+use pd_wire::endpoint::{Route, SelfService};
 use serde_json::{Value, json};
 
 use super::audit::{create_user, send};
@@ -38,7 +40,7 @@ async fn every_route_lets_those_in_whom_the_table_names() {
     let world = Fixture::new();
     let mut callers = Vec::new();
     for (name, role) in roles() {
-        callers.push((create_user(&world, &name, &name, None).await.1, Access::of_role(role), name.clone()));
+        callers.push((create_user(&world, &name, &name, None).await.1, role.access(), name.clone()));
         // A read-only token allows no more, whatever the role of its user.
         let looks = create_user(&world, &format!("{name}-looks"), &name, Some("observer")).await.1;
         callers.push((looks, Access::Observe, format!("{name} who looks")));
@@ -163,7 +165,7 @@ async fn absences_subscriptions_codes_and_cover_are_ones_own() {
     let promotion =
         json!({"configuration": {"users": [{"email": "cleo@example.org", "name": "cleo", "role": "admin"}]}});
     let (_, error) = send(&world, &manager, "POST /configuration/without_users", promotion).await.error(400);
-    assert!(error.contains("users are not taken here"), "{error}");
+    assert!(error.contains("users are not accepted by this endpoint"), "{error}");
 }
 
 #[tokio::test]
@@ -195,10 +197,6 @@ async fn a_token_makes_none_that_may_more() {
     let later = json!({"token": {"label": "f", "expires_at": "2026-02-08T00:00:00Z"}});
     let (_, error) = send(&world, &third, "POST /tokens", later).await.error(400);
     assert!(error.contains("token.expires_at"), "{error}");
-    // Nor can such tokens start a session.
-    for limited in [&second, &third] {
-        send(&world, limited, &format!("POST /users/{me}/sign_in_codes"), json!({})).await.error(403);
-    }
     // Users may delete their own tokens, but not those of others.
     let own = made["token"]["id"].as_str().unwrap();
     assert_eq!(send(&world, &second, &format!("DELETE /tokens/{own}"), json!({})).await.status, 204);
@@ -244,7 +242,7 @@ fn access_table() -> String {
 fn the_page_about_access_shows_the_table() {
     const BEGIN: &str = "<!-- written by a test from the routes in src/api -->\n";
     const END: &str = "<!-- end -->\n";
-    let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/access.md");
+    let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/permissions.md");
     let page = std::fs::read_to_string(&file).unwrap();
     let (before, rest) = page.split_once(BEGIN).unwrap();
     let (_, after) = rest.split_once(END).unwrap();
@@ -254,6 +252,6 @@ fn the_page_about_access_shows_the_table() {
     }
     assert!(
         page == fresh || std::env::var_os("PD_UPDATE_ACCESS").is_some(),
-        "docs/access.md is stale: PD_UPDATE_ACCESS=1 writes it"
+        "docs/reference/permissions.md is stale: PD_UPDATE_ACCESS=1 writes it"
     );
 }

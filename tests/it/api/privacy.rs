@@ -72,7 +72,7 @@ async fn create_private_data(world: &Fixture) -> (String, String, String) {
 
 /// The paths of all GET routes; `/stream` has an endless response.
 fn routes() -> impl Iterator<Item = &'static str> {
-    let gets = pd_api::routes::table().into_iter().filter(|route| route.method == "GET");
+    let gets = pd_api::table().into_iter().filter(|route| route.method == "GET");
     gets.map(|route| route.path).filter(|path| *path != "/stream").chain(["/health", "/metrics"])
 }
 
@@ -184,7 +184,7 @@ async fn what_is_hidden_may_be_written_back() {
         let refused =
             world.call("POST", "/configuration", Some(json!({"configuration": file}))).await.error(400).1;
         assert!(
-            refused.contains("users[\"olga@example.org\"].contact_methods[1]: the address is hidden"),
+            refused.contains("users[\"olga@example.org\"].contact_methods[1]: the address is redacted"),
             "{refused}"
         );
     }
@@ -196,7 +196,7 @@ async fn what_is_hidden_may_be_written_back() {
         world.call("PUT", &path, Some(json!({"contact_method": method}))).await.expect(200);
         if method["address"].as_str().unwrap().contains("(hidden") {
             let made = world.call("POST", &methods, Some(json!({"contact_method": method}))).await;
-            assert!(made.error(400).1.contains("write the address itself"));
+            assert!(made.error(400).1.contains("provide the actual address"));
         }
     }
     assert_eq!(world.get("/configuration").await, before);

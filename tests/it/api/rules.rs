@@ -35,10 +35,16 @@ async fn rules_are_replaced_as_a_whole_and_refused_by_name() {
         (json!({"name": "a", "actions": {"set": {"title": "x"}}}), "actions.set: `title` cannot be set"),
         (
             json!({"name": "a", "actions": {"route_to": {"id": "P0000XX"}}}),
-            "actions.route: no service with the id P0000XX",
+            "actions.route: no service with ID P0000XX",
         ),
-        (json!({"name": "a", "actions": {"priority": {"id": "P0000XX"}}}), "actions.priority: no priority"),
-        (json!({"name": "a", "actions": {"pause": 0}}), "actions.pause is 0 s"),
+        (
+            json!({"name": "a", "actions": {"priority": {"id": "P0000XX"}}}),
+            "actions.priority: priority P0000XX not found",
+        ),
+        (
+            json!({"name": "a", "actions": {"pause": 0}}),
+            "actions.pause must be between 1 and 86400 seconds (got 0)",
+        ),
         (json!({"name": "a", "actions": {"page": true}}), "unknown field `page`"),
         (json!({"actions": {}}), "missing field `name`"),
     ] {
@@ -53,7 +59,7 @@ async fn rules_are_replaced_as_a_whole_and_refused_by_name() {
     let path = format!("/services/{service}/event_rules");
     let own = json!({"event_rules": [{"name": "own", "actions": {"route_to": {"id": service}}}]});
     let (_, error) = world.call("PUT", &path, Some(own)).await.error(400);
-    assert!(error.contains("only a global rule may route"), "{error}");
+    assert!(error.contains("only global rules can route events"), "{error}");
 }
 
 #[tokio::test]
@@ -85,7 +91,7 @@ async fn a_route_is_told_rule_by_rule_and_nothing_is_stored() {
     assert_eq!(steps, ["not_matched", "failed", "applied", "passed_over"]);
     let timeline = route["timeline"].to_string();
     assert!(
-        timeline.contains("The global rule `here` applied: noted: from db-1, routed to the service"),
+        timeline.contains("Applied global rule `here`: note added: from db-1, routed to service"),
         "{timeline}"
     );
     assert_eq!(world.state().incidents.len(), 0);
@@ -153,7 +159,7 @@ async fn grouping_and_pauses_are_pagerdutys_fields() {
         (json!({"alert_grouping_parameters": {"type": "intelligent"}}), "`intelligent` is not supported"),
         (
             json!({"alert_grouping_parameters": {"type": "content_based", "config": {"fields": ["host"], "time_window": 300}}}),
-            "config.fields[0]: `host` is no field of an alert",
+            "config.fields[0]: unknown alert field `host`",
         ),
         (
             json!({"auto_pause_notifications_parameters": {"enabled": true}}),
@@ -201,7 +207,7 @@ async fn a_maintenance_window_lives() {
     assert_eq!(shown["incidents"].as_array().unwrap().len(), 1, "it still fires, so it pages now");
     assert_eq!(shown["incidents"][0]["assignments"].as_array().unwrap().len(), 1);
     let (_, error) = world.call("DELETE", &path, None).await.error(400);
-    assert!(error.contains("past ones cannot be deleted"), "{error}");
+    assert!(error.contains("cannot delete a maintenance window that has already ended"), "{error}");
     let weekly = json!({"maintenance_window": {"description": "w", "services": [{"id": service}], "recurrence": {
         "time_zone": "Europe/Berlin", "days_of_week": [2], "start_time_of_day": "22:00", "duration_seconds": 3600,
     }}});
@@ -209,12 +215,12 @@ async fn a_maintenance_window_lives() {
     assert_eq!(made["maintenance_window"]["start_time"], "2026-01-06T21:00:00Z");
     assert_eq!(made["maintenance_window"]["recurrence"]["start_time_of_day"], "22:00:00");
     for (change, expected) in [
-        (json!({"start_time": "soon"}), "maintenance_window.start_time: `soon` is not a time"),
+        (json!({"start_time": "soon"}), "maintenance_window.start_time: `soon` is not a valid timestamp"),
         (
             json!({"recurrence": {"time_zone": "UTC", "days_of_week": [1], "start_time_of_day": "25:00", "duration_seconds": 60}}),
             "start_time_of_day: `25:00`",
         ),
-        (json!({"services": [{"id": "P0000XX"}]}), "services[0]: no service with the id P0000XX"),
+        (json!({"services": [{"id": "P0000XX"}]}), "services[0]: no service with ID P0000XX"),
     ] {
         let body = json!({ "maintenance_window": change });
         let path = format!("/maintenance_windows/{}", made["maintenance_window"]["id"].as_str().unwrap());
@@ -239,7 +245,7 @@ async fn a_heartbeat_lives() {
     let key = heartbeat["key"].as_str().unwrap();
     assert_eq!(heartbeat["url"], format!("http://pd.test/heartbeat/{key}"));
     let (_, error) = world.call("POST", "/heartbeats", Some(new)).await.error(400);
-    assert!(error.contains("there is a heartbeat `job` already"), "{error}");
+    assert!(error.contains("a heartbeat named `job` already exists"), "{error}");
     let path = format!("/heartbeats/{}", heartbeat["id"].as_str().unwrap());
     let change = json!({"heartbeat": {"grace": 60, "max_runtime": 30, "paused": true}});
     let changed = world.call("PUT", &path, Some(change)).await.expect(200);
@@ -250,7 +256,7 @@ async fn a_heartbeat_lives() {
     let listed = world.call("GET", "/heartbeats?query=JO", None).await.expect(200);
     assert_eq!(listed["heartbeats"].as_array().unwrap().len(), 1);
     let (_, error) = world.call("DELETE", &format!("/services/{service}"), None).await.error(400);
-    assert!(error.contains("the heartbeat `job` belongs to it"), "{error}");
+    assert!(error.contains("heartbeat `job` belongs to this service"), "{error}");
     world.call("DELETE", &path, None).await.expect(204);
     world.call("GET", &path, None).await.error(404);
 }

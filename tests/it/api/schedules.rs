@@ -138,19 +138,19 @@ async fn what_makes_no_sense_is_refused_and_the_field_named() {
         (
             "zone",
             |it| it["time_zone"] = json!("Mars/Olympus"),
-            "schedule.time_zone: `Mars/Olympus` is not a time zone",
+            "schedule.time_zone: `Mars/Olympus` is not a valid time zone",
         ),
         ("nobody", |it| it["schedule_layers"][0]["users"] = json!([]), "schedule_layers[0].users is empty"),
         (
             "skipped",
             |it| it["schedule_layers"][0]["start"] = json!("2026-03-29T02:30:00"),
-            "schedule.schedule_layers[0].start: 2026-03-29T02:30:00 in Europe/Berlin does not exist: on that day the \
-             clocks go forward from 2026-03-29T02:00:00 to 2026-03-29T03:00:00",
+            "schedule.schedule_layers[0].start: 2026-03-29T02:30:00 in Europe/Berlin does not exist: the \
+             clocks go forward from 2026-03-29T02:00:00 to 2026-03-29T03:00:00 on that day",
         ),
         (
             "end",
             |it| it["schedule_layers"][0]["end"] = json!("2026-01-01T00:00:00Z"),
-            "schedule_layers[0].end is not after its start",
+            "schedule_layers[0].end must be after the start",
         ),
         (
             "time",
@@ -160,7 +160,7 @@ async fn what_makes_no_sense_is_refused_and_the_field_named() {
         (
             "short",
             |it| it["schedule_layers"][0]["rotation_turn_length_seconds"] = json!(60),
-            "schedule_layers[0].rotation_turn_length_seconds is 60 s",
+            "schedule_layers[0].rotation_turn_length_seconds must be between 900 and 31622400 seconds (got 60)",
         ),
         (
             "restriction",
@@ -168,7 +168,7 @@ async fn what_makes_no_sense_is_refused_and_the_field_named() {
                 it["schedule_layers"][0]["restrictions"] = json!([{"type": "weekly_restriction",
                 "start_time_of_day": "09:00:00", "duration_seconds": 60}])
             },
-            "schedule.schedule_layers[0].restrictions[0].start_day_of_week: missing",
+            "schedule.schedule_layers[0].restrictions[0].start_day_of_week: required",
         ),
         ("name", |it| it["name"] = json!(""), "name cannot be empty"),
     ];
@@ -224,7 +224,7 @@ async fn overrides_come_in_two_shapes() {
     let cut = world.call("DELETE", &first, Some(json!({}))).await.expect(200);
     assert_eq!(cut["override"]["end"], "2026-01-06T11:00:00+01:00");
     let (_, error) = world.call("DELETE", &first, None).await.error(400);
-    assert!(error.contains("has ended already"), "{error}");
+    assert!(error.contains("has already ended"), "{error}");
     let second = format!("{path}/{}", id(&many[0]["override"]));
     world.call("DELETE", &second, None).await.expect(204);
     world.call("DELETE", &second, None).await.error(404);
@@ -342,9 +342,9 @@ async fn the_timeline_tells_by_which_schedule() {
         log["log_entries"].as_array().unwrap().iter().map(|it| it["summary"].as_str().unwrap()).collect();
     let told = told.join("\n");
     for words in [
-        "Level 1 pages nobody, because the incident was triggered; nobody is on call by schedule Empty",
-        "Level 1 reached nobody: nobody is on call there",
-        "; ann is on call by schedule Ops, layer Always",
+        "Level 1 had nobody to page when the incident was triggered; nobody was on call for Empty",
+        "Level 1 reached nobody: nobody was on call",
+        "; ann was on call for Ops (layer Always)",
     ] {
         assert!(told.contains(words), "no `{words}` in\n{told}");
     }
@@ -435,10 +435,10 @@ async fn a_calendar_takes_its_users_off_call() {
     let update = world.call("PUT", &its, Some(update)).await.expect(200);
     assert_eq!(update["calendar"]["absences"][0]["start"], "2026-01-09T00:00:00Z");
     for (body, expected) in [
-        (json!({"name": "x", "users": users}), "absences cannot be missing"),
-        (json!({"name": "x", "users": users, "ical": "hello"}), "calendar.ical: it is not an iCalendar file"),
-        (json!({"name": "x", "users": [], "absences": []}), "0 users"),
-        (json!({"name": "x", "users": users, "ical": text, "absences": []}), "calendar: give either"),
+        (json!({"name": "x", "users": users}), "absences is required"),
+        (json!({"name": "x", "users": users, "ical": "hello"}), "calendar.ical: not an iCalendar file"),
+        (json!({"name": "x", "users": [], "absences": []}), "a calendar must have 1 to 1000 users (got 0)"),
+        (json!({"name": "x", "users": users, "ical": text, "absences": []}), "calendar: specify either"),
         (
             json!({"name": "x", "users": users, "ical": text, "time_zone": "Mars"}),
             "calendar.time_zone: `Mars`",

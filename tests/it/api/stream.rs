@@ -402,7 +402,7 @@ async fn so_many_may_listen_and_no_more() {
     assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(refused.headers()["retry-after"], "15");
     let body = refused.into_body().collect().await.unwrap().to_bytes();
-    assert!(String::from_utf8_lossy(&body).contains("the limit of 2 connections to the stream is reached"));
+    assert!(String::from_utf8_lossy(&body).contains("stream connection limit (2) reached"));
     drop(first);
     second.read_until("synced").await;
     // A connection counts as one request, however long it lasts.

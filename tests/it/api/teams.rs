@@ -12,7 +12,7 @@ async fn a_team_lives_and_lists_go_by_it() {
     let team = made["team"]["id"].as_str().unwrap().to_owned();
     assert_eq!((&made["team"]["default_role"], &made["team"]["parent"]), (&json!("manager"), &Value::Null));
     let (_, error) = world.call("POST", "/teams", Some(new)).await.error(400);
-    assert!(error.contains("there is a team `web` already"), "{error}");
+    assert!(error.contains("a team named `web` already exists"), "{error}");
 
     let (user, policy) = (world.first_id("users").await, world.first_id("escalation_policies").await);
     let member = format!("/teams/{team}/users/{user}");
@@ -71,7 +71,7 @@ async fn schedules_and_policies_say_whose_they_are() {
         };
         body[kind]["teams"] = json!([{"id": "PNOBODY", "type": "team_reference"}]);
         let (_, error) = world.call("POST", path, Some(body.clone())).await.error(400);
-        assert!(error.contains("teams[0]: no team with the id PNOBODY"), "{error}");
+        assert!(error.contains("teams[0]: no team with ID PNOBODY"), "{error}");
         body[kind]["teams"] = json!([{"id": "?", "type": "team"}]);
         let (_, error) = world.call("POST", path, Some(body.clone())).await.error(400);
         assert!(error.contains(&format!("{kind}.teams[0].id: ")), "{error}");

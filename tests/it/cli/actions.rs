@@ -21,7 +21,7 @@ async fn a_storm_is_acknowledged_at_once_and_what_was_not_is_counted() {
     let ran = world.pd("ack --all -q").await;
     assert_eq!((ran.code, ran.stdout.as_str()), (0, "Q0000000000399\n"), "{}", ran.stderr);
     let ran = world.pd("ack --all").await;
-    assert_eq!((ran.code, ran.stdout.as_str()), (0, "acknowledged 0 incidents\n"));
+    assert_eq!((ran.code, ran.stdout.as_str()), (0, "no incidents to acknowledge; nothing changed\n"));
     let ran = world.pd("resolve --all --service nowhere").await;
     assert_eq!(ran.code, 5, "{}", ran.snapshot_text());
 }
@@ -32,23 +32,23 @@ pd trigger 'disk full' -k disk -q => disk
 pd trigger 'queue long' -k queue -q => queue
 until [ $(pd list -q | wc -l) = 2 ]; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.1; done => 
 pd snooze disk --for 1h => snoozed #1 disk full until
-pd undo => undid snooze of [#1] disk full
+pd undo => undid the snooze of [#1] disk full
 pd list --status triggered -q | wc -l => 2
-pd merge queue --into disk => merged 1 into #1 disk full
-pd undo => undid merge of [#2] queue long
+pd merge queue --into disk => merged 1 incident into #1 disk full
+pd undo => undid the merge of [#2] queue long
 pd ack 1 => acknowledged #1 disk full
-pd undo --show => acknowledge
-pd unack 1 => triggered #1 disk full
+pd undo --show => you acknowledged [#1] disk full
+pd unack 1 => unacknowledged #1 disk full
 pd undo => ! 1
-pd urgency low 1 2 => changed #1 disk full
-pd priority P1 1 => changed #1 disk full
+pd urgency low 1 2 => set low urgency on #1 disk full
+pd priority P1 1 => set priority P1 on #1 disk full
 pd escalate 1 --level 2 => escalated #1 disk full to
 pd assign 1 --policy default => ! 0
-pd note 1 'a fuse' => noted on #1 disk full
-pd link 1 https://wiki/disk runbook => linked to #1 disk full
+pd note 1 'a fuse' => added a note to #1 disk full
+pd link 1 https://wiki/disk runbook => added a link to #1 disk full
 pd link 1 wiki => ! 1
 pd snooze 1 --for 8d => ! 1
-pd ack --all -y --service default => acknowledged 2 incidents
+pd ack --all -y --service default => acknowledged 2 incidents, including P1 #1
 pd show 1 => #1 disk full
 pd resolve --all -y => resolved 2 incidents
 pd snooze 1 => ! 1

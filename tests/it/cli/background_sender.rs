@@ -51,13 +51,13 @@ async fn an_alarm_of_cron_waits_for_nobody() {
         within(&SystemClock::new(), LONG, command.output()).await.expect("it waits for the sender").unwrap();
     let said = String::from_utf8(ran.stdout).unwrap();
     assert_eq!(ran.status.code(), Some(8), "{said}");
-    assert!(said.contains("sent as soon as the server is reachable"), "{said}");
+    assert!(said.contains("send it as soon as the server is reachable"), "{said}");
 
     let pid =
         wait_for("a process that says how it goes", async || sender_pid(&world.pd("spool").await.stderr))
             .await;
     let doctor = world.pd("doctor").await.stdout;
-    assert!(doctor.contains("1 event waits on this machine; process"), "{doctor}");
+    assert!(doctor.contains("1 event is queued on this machine; process"), "{doctor}");
     #[cfg(target_os = "linux")]
     {
         let open = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap().map(|it| it.unwrap().path());
@@ -72,13 +72,15 @@ async fn an_alarm_of_cron_waits_for_nobody() {
     }
     // The background process also sends the second event.
     assert_eq!(world.pd("trigger two -k b").await.code, 8);
-    assert!(world.pd("spool retry").await.stderr.contains("another process sends the queued events"));
+    assert!(
+        world.pd("spool retry").await.stderr.contains("another process is already sending queued events")
+    );
     assert_eq!(wait_for("its next attempt", async || sender_pid(&world.pd("spool").await.stderr)).await, pid);
 
     fake.listen();
     wait_for("both have left", async || (fake.event_lines().len() == 2).then_some(())).await;
     assert_eq!(fake.event_lines(), ["trigger a", "trigger b"]);
-    let over = async || (world.pd("spool").await.stderr == "nothing waits\n").then_some(());
+    let over = async || (world.pd("spool").await.stderr == "no queued events\n").then_some(());
     wait_for("its end", over).await;
 }
 
@@ -87,7 +89,7 @@ async fn who_wants_no_background_has_none() {
     let fake = MockServer::stopped();
     let world = Machine::with(&fake).env("PD_NO_BACKGROUND", "");
     let ran = world.pd("trigger one -k a --no-background").await;
-    assert!(ran.code == 8 && ran.stderr.contains("the next `pd` that reaches the server"), "{ran:?}");
+    assert!(ran.code == 8 && ran.stderr.contains("any other command that reaches the server"), "{ran:?}");
     assert_eq!(world.pd("spool").await.stderr, "");
 }
 
@@ -97,10 +99,7 @@ async fn an_event_has_one_id_over_all_attempts() {
     let world = Machine::with(&fake);
     fake.fail(1, 503);
     assert_eq!(world.pd("trigger one -k a").await.code, 8);
-    assert_eq!(
-        world.pd("spool retry").await.stderr,
-        "sent 1 event that waited in the spool\nnothing waits\n"
-    );
+    assert_eq!(world.pd("spool retry").await.stderr, "sent 1 event from the spool\nno queued events\n");
     assert_eq!(world.pd("trigger two -k b").await.code, 0);
     let ids: Vec<_> = fake.event_ids().into_iter().flatten().collect();
     assert_eq!(ids.len(), 3, "{ids:?}");

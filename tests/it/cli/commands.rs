@@ -23,7 +23,7 @@ async fn trigger_sends_what_was_said() {
         .await;
     assert_snapshot!(ran.snapshot_text(), @r"
     disk-db-1
-    ! accepted; `pd list` shows the incident
+    ! event accepted; run `pd list` to see the incident
     = 0
     ");
     let mut event = fake.events().remove(0);
@@ -65,19 +65,19 @@ async fn list_shows_what_is_open() {
     let fake = MockServer::start().await;
     let world = Machine::with(&fake);
     assert_snapshot!(world.pd("list").await.snapshot_text(), @r"
-    #12	triggered	high	database	disk full on db-1\x1b]0;x\x07	2026-01-05T07:00:00Z	ann
-    #11	acknowledged	high	database	queue too long	2026-01-05T07:00:00Z	
+    #12	triggered	high	database	disk full on db-1\x1b]0;x\x07	2026-01-05T07:00:00Z	ann	
+    #11	acknowledged	high	database	queue too long	2026-01-05T07:00:00Z		
     = 0
     ");
     assert_snapshot!(visible(&world.pd("list --all -o csv").await.snapshot_text()), @r"
-    number,status,urgency,service,title,created,assigned,id,alerts,changed,key
-    #12,triggered,high,database,disk full on db-1␛]0;x␇,2026-01-05T07:00:00Z,ann,Q0000000000012,1,2026-01-05T07:01:00Z,disk-db-1
-    #11,acknowledged,high,database,queue too long,2026-01-05T07:00:00Z,,Q0000000000011,1,2026-01-05T07:01:00Z,queue
-    #10,resolved,high,database,old trouble,2026-01-05T07:00:00Z,,Q0000000000010,1,2026-01-05T07:01:00Z,old
+    number,status,urgency,service,title,created,assigned,id,alerts,changed,key,priority,lead
+    #12,triggered,high,database,disk full on db-1␛]0;x␇,2026-01-05T07:00:00Z,ann,Q0000000000012,1,2026-01-05T07:01:00Z,disk-db-1,,
+    #11,acknowledged,high,database,queue too long,2026-01-05T07:00:00Z,,Q0000000000011,1,2026-01-05T07:01:00Z,queue,,
+    #10,resolved,high,database,old trouble,2026-01-05T07:00:00Z,,Q0000000000010,1,2026-01-05T07:01:00Z,old,,
     = 0
     ");
     assert_snapshot!(world.pd("list --status resolved -o wide").await.snapshot_text(), @r"
-    #10	resolved	high	database	old trouble	2026-01-05T07:00:00Z		Q0000000000010	1	2026-01-05T07:01:00Z	old
+    #10	resolved	high	database	old trouble	2026-01-05T07:00:00Z		Q0000000000010	1	2026-01-05T07:01:00Z	old		
     = 0
     ");
     assert_snapshot!(world.pd("list -q").await.snapshot_text(), @r"
@@ -96,7 +96,7 @@ async fn list_shows_what_is_open() {
     ");
     assert_snapshot!(world.pd("list -n 1 -q").await.snapshot_text(), @r"
     Q0000000000012
-    ! there are more: --limit 10 shows the first 10
+    ! more incidents match; use --limit 10 to show up to 10
     = 0
     ");
 }
@@ -143,8 +143,8 @@ async fn list_asks_for_what_is_wanted() {
         assert!(last.contains(part), "{part}: {last}");
     }
     assert_snapshot!(world.pd("list --service 'servce 7'").await.snapshot_text(), @r"
-    ! error: no service is called `servce 7`
-    ! hint: did you mean `service 7`? `pd service list` shows them all
+    ! error: service `servce 7` not found
+    ! hint: did you mean `service 7`? run `pd service list` to see what is available
     = 5
     ");
 }
@@ -153,39 +153,37 @@ async fn list_asks_for_what_is_wanted() {
 async fn show_tells_the_whole_story() {
     let fake = MockServer::start().await;
     let world = Machine::with(&fake);
-    assert_snapshot!(world.pd("show 12").await.snapshot_text(), @r#"
+    assert_snapshot!(world.pd("show 12").await.snapshot_text(), @r"
     #12 disk full on db-1\x1b]0;x\x07
     triggered, high urgency, service database, opened at 2026-01-05T07:00:00Z
     assigned to ann
-    id Q0000000000012, key disk-db-1
+    ID Q0000000000012, key disk-db-1
     http://pd.example/i/12
 
     Alerts
-      triggered critical: disk full on db-1 (key disk-db-1, 3 events, the last one at 2026-01-05T07:02:00Z)
+      triggered critical: disk full on db-1 (key disk-db-1, 3 events, most recently at 2026-01-05T07:02:00Z)
 
-    First event of disk full on db-1, accepted at 2026-01-05T07:00:00Z
+    First event for disk full on db-1, accepted at 2026-01-05T07:00:00Z
       summary: disk full on db-1
 
       free: 1
 
-    Latest event of disk full on db-1, accepted at 2026-01-05T07:02:00Z
+    Latest event for disk full on db-1, accepted at 2026-01-05T07:02:00Z
       summary: disk full on db-1
 
       free: 0
 
     Timeline
-      2026-01-05T07:00:00Z  triggered through db\x1b[31m (3 times, the last one at 2026-01-05T07:02:00Z)
+      2026-01-05T07:00:00Z  triggered through db\x1b[31m (3 times, most recently at 2026-01-05T07:02:00Z)
       2026-01-05T07:00:01Z  ann was notified by email
     = 0
-    "#);
+    ");
     assert_snapshot!(world.pd("show queue").await.snapshot_text(), @r"
     #11 queue too long
     acknowledged, high urgency, service database, opened at 2026-01-05T07:00:00Z
     acknowledged by ann at 2026-01-05T07:01:00Z
-    id Q0000000000011, key queue
+    ID Q0000000000011, key queue
     http://pd.example/i/11
-
-    Alerts
 
     Timeline
     = 0
@@ -202,12 +200,12 @@ async fn log_and_note() {
     let fake = MockServer::start().await;
     let world = Machine::with(&fake);
     assert_snapshot!(world.pd("log 12").await.snapshot_text(), @r"
-    2026-01-05T07:00:00Z	triggered through db\x1b[31m (3 times, the last one at 2026-01-05T07:02:00Z)
+    2026-01-05T07:00:00Z	triggered through db\x1b[31m (3 times, most recently at 2026-01-05T07:02:00Z)
     2026-01-05T07:00:01Z	ann was notified by email
     = 0
     ");
     assert_snapshot!(world.pd("note 12 'restarted it'").await.snapshot_text(), @r"
-    noted on #12 disk full on db-1\x1b]0;x\x07
+    added a note to #12 disk full on db-1\x1b]0;x\x07
     = 0
     ");
     assert_snapshot!(world.pd_with_stdin("note disk-db-1 - -o jsonl", "two\nlines\n").await.snapshot_text(), @r#"
@@ -217,7 +215,7 @@ async fn log_and_note() {
     assert!(fake.command_keys().iter().all(Option::is_some));
     assert_snapshot!(world.pd_with_stdin("note 12 -", " \n").await.snapshot_text(), @r"
     ! error: the note is empty
-    ! hint: write something
+    ! hint: enter the text of the note
     = 2
     ");
 }
@@ -236,18 +234,18 @@ async fn ack_and_resolve() {
     = 3
     ");
     assert_snapshot!(world.pd("ack 10").await.snapshot_text(), @r"
-    ! error: 10 is resolved already
+    ! error: incident #10 is already resolved
     = 1
     ");
     assert_snapshot!(world.pd("ack nothing").await.snapshot_text(), @r"
-    ! error: no incident is called `nothing`
-    ! hint: `pd list --all` shows which incidents there are
+    ! error: incident nothing not found
+    ! hint: run `pd list --all` to list incidents
     = 5
     ");
     assert_snapshot!(world.pd("ack nothing 11").await.snapshot_text(), @r"
     #11 queue too long: already acknowledged by ann at 2026-01-05T07:01:00Z
-    ! error: no incident is called `nothing`
-    ! hint: `pd list --all` shows which incidents there are
+    ! error: incident nothing not found
+    ! hint: run `pd list --all` to list incidents
     = 7
     ");
     assert_snapshot!(world.pd_with_stdin("resolve - -q", "incident/Q0000000000012\ndisk-db-1\nqueue\n").await.snapshot_text(), @r"
@@ -273,7 +271,7 @@ async fn one_that_is_refused_does_not_keep_the_others() {
     fake.change_incident(11, |incident| incident["locked"] = true.into());
     assert_snapshot!(world.pd("resolve 11 12").await.snapshot_text(), @r"
     resolved #12 disk full on db-1\x1b]0;x\x07
-    ! error: Q0000000000011: the server refused with 400: Invalid Input Provided: could not be locked
+    ! error: Q0000000000011: could not be locked
     = 7
     ");
 }
@@ -300,19 +298,19 @@ async fn status_says_whether_all_is_well() {
     let world = Machine::with(&fake);
     let shown = world.pd("status").await.snapshot_text().replace(&fake.url(), "URL");
     assert_snapshot!(shown, @r"
-    pd-1 at URL: ready; pd 0.1.0, up since 2026-01-05T06:00:00Z
+    pd-1 at URL: ready; pd 0.1.0, started at 2026-01-05T06:00:00Z
     incidents: 1 triggered, 1 acknowledged, 1 resolved recently, 12 in total
-    stage incidents: working at 17, all done
-    stage notify: following at 9, oldest work 2.5s old, 4 waiting
-    load: busy, 12 of 4096 events wait to be stored, 900 of 1024 accepted events are not processed yet, 3 events refused so far
-    store doors at sqlite:pd.db: ok
-    quarantined so far: 1; the latest:
+    stage incidents: active at position 17, up to date
+    stage notify: standby at position 9, 4 pending, oldest 2.5s
+    load: busy, 12 of 4096 events waiting to be stored, 900 of 1024 accepted events not yet processed, 3 events rejected so far
+    store intake at sqlite:pd.db: ok
+    quarantined inputs: 1; most recent:
       2026-01-05T06:30:00Z d/3/0: it panics
     the clock is 3 s behind
     = 0
     ");
     let jobs = world.pd("status --jobs").await.stdout;
-    for part in ["archiving", "3 of 41", "the process is overloaded", "at work", "expiry", "none yet"] {
+    for part in ["archiving", "3 of 41", "the process is overloaded", "running", "expiry", "none yet"] {
         assert!(jobs.contains(part), "{part}: {jobs}");
     }
     assert_eq!(world.pd("status --jobs -o json").await.json()[1]["name"], "expiry");
@@ -341,7 +339,6 @@ async fn api_asks_for_anything() {
     ");
     assert_snapshot!(world.pd("api GET /nothing").await.snapshot_text(), @r"
     ! error: Not Found
-    ! hint: the server knows no such path
     = 5
     ");
 }
@@ -355,7 +352,7 @@ async fn contexts_are_added_chosen_and_shown() {
         ran.snapshot_text().replace(&url, "URL").replace(&*world.path().to_string_lossy(), "HOME")
     };
     assert_snapshot!(shown(world.pd("context list").await), @r"
-    ! no contexts: `pd context add NAME --url URL --token-file FILE`
+    ! no contexts; add one with `pd context add NAME --url URL --token-file FILE`
     = 0
     ");
     let add = format!("context add one --url {url} --token-file - --routing-key {KEY}");
@@ -365,7 +362,7 @@ async fn contexts_are_added_chosen_and_shown() {
     ");
     assert_snapshot!(shown(world.pd("context add two --url https://two.example --token-command 'echo from-command'").await), @r"
     ! added two to HOME/config/pd/config.toml
-    ! `pd context use two` makes it the current context
+    ! run `pd context use two` to switch to it
     = 0
     ");
     assert_snapshot!(shown(world.pd("context list").await), @r"
@@ -376,8 +373,8 @@ async fn contexts_are_added_chosen_and_shown() {
     assert_snapshot!(shown(world.pd("context show").await), @r"
     name	one
     url	URL
-    token	abcd… (-o json shows it)
-    routing key	0123… (-o json shows it)
+    token	abcd… (use -o json to reveal)
+    routing key	0123… (use -o json to reveal)
     = 0
     ");
     assert_eq!(
@@ -386,31 +383,31 @@ async fn contexts_are_added_chosen_and_shown() {
     );
     assert_eq!(world.pd("list -q").await.code, 0);
     assert_snapshot!(shown(world.pd("context use two").await), @r"
-    ! two is the current context
+    ! switched to context two
     = 0
     ");
     assert_eq!(world.pd("context show -o json").await.json()["token"], "from-command");
     assert_eq!(world.pd("list -q --context one").await.code, 0);
     assert_snapshot!(shown(world.pd("context use tow").await), @r"
-    ! error: no context is called `tow`
-    ! hint: did you mean `two`? `pd context list` shows them all
+    ! error: context `tow` not found
+    ! hint: did you mean `two`? run `pd context list` to list contexts
     = 2
     ");
     assert_snapshot!(shown(world.pd("context add two --url http://x").await), @r"
-    ! error: there is a context called `two` already
-    ! hint: `pd context add two --force` replaces it
+    ! error: context `two` already exists
+    ! hint: use `pd context add two --force` to overwrite it
     = 2
     ");
     assert_snapshot!(shown(world.pd("context add three").await), @r"
-    ! error: a context needs an address
-    ! hint: give --url URL
+    ! error: a context requires a server URL
+    ! hint: pass --url URL
     = 2
     ");
 
     set_mode(&world.config(), 0o644);
     assert_snapshot!(shown(world.pd("context show -q").await), @r"
     two
-    ! warning: others can read the tokens in HOME/config/pd/config.toml: chmod 600 HOME/config/pd/config.toml
+    ! warning: HOME/config/pd/config.toml contains tokens and is readable by other users; run `chmod 600 HOME/config/pd/config.toml`
     = 0
     ");
 }

@@ -39,63 +39,63 @@ fn every_mistake_is_named_with_its_place() {
     04-unknown-nested-key.toml:4:1: unknown key `timout` in [deliver.email]
       did you mean `timeout`?
 
-    05-no-port.toml:2:10: `listen` is "127.0.0.1"
+    05-no-port.toml:2:10: invalid value for `listen`: "127.0.0.1"
       expected an address with a port, such as "127.0.0.1:7433" or "[::]:7433"
 
-    06-wrong-type.toml:1:10: `listen` is 7433
-      expected text in quotes
+    06-wrong-type.toml:1:10: invalid value for `listen`: 7433
+      expected a quoted string
 
-    07-public-url.toml:1:14: `public_url` is "localhost:7433"
-      it does not say whether it is http or https: expected what links begin with, such as "https://pd.example.com"
+    07-public-url.toml:1:14: invalid value for `public_url`: "localhost:7433"
+      the scheme is missing: expected a base URL, such as "https://pd.example.com"
 
-    08-node.toml:1:8: `node` is "pd 1"
+    08-node.toml:1:8: invalid value for `node`: "pd 1"
       expected 1 to 63 letters, digits, dots, hyphens or underscores, such as "pd-1"
 
-    09-tls-incomplete.toml:2:1: [tls] is not complete
-      expected both `cert` and `key`, the paths of PEM files, or `acme`
+    09-tls-incomplete.toml:2:1: [tls] is incomplete
+      set `cert` and `key` to the paths of PEM files, or set `acme`
 
-    10-store.toml:2:11: `default` is "postgres://db"
+    10-store.toml:2:11: invalid value for `default`: "postgres://db"
       expected "postgres://USER@HOST[:PORT],HOST/DATABASE"
-    10-store.toml:3:11: `archive` is "sqlite:"
-      expected "sqlite:PATH", where a relative path starts at the data directory, "postgres://USER@HOST,HOST/DATABASE" or "cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER"
+    10-store.toml:3:11: invalid value for `archive`: "sqlite:"
+      expected "sqlite:PATH" (relative to the data directory), "postgres://USER@HOST,HOST/DATABASE" or "cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER"
 
-    11-relays.toml:2:23: `relays` is "mail.example.com"
+    11-relays.toml:2:23: invalid value for `relays`: "mail.example.com"
       expected "smtp://HOST:PORT", "smtp+starttls://HOST:PORT" or "smtps://HOST:PORT"
-    11-relays.toml:3:8: `from` is "pd at example"
-      it has no @: expected an e-mail address, such as "pd@example.com" or "pd <pd@example.com>"
+    11-relays.toml:3:8: invalid value for `from`: "pd at example"
+      the @ sign is missing: expected an email address, such as "pd@example.com" or "pd <pd@example.com>"
 
     12-no-relays.toml:2:1: `relays` is empty
-      expected at least one, such as "smtp://HOST:PORT"
-    12-no-relays.toml:4:1: `username` and `password_file` go together
-      expected both, or neither
+      expected at least one relay, such as "smtp://HOST:PORT"
+    12-no-relays.toml:4:1: `username` and `password_file` must be set together
+      set both or neither
 
-    13-network.toml:2:24: `allow` is "10.0.0.0/40"
-      the number after the slash is at most 32 here
+    13-network.toml:2:24: invalid value for `allow`: "10.0.0.0/40"
+      the prefix length must be at most 32
 
-    14-duration.toml:2:13: `incidents` is "1 week"
+    14-duration.toml:2:13: invalid value for `incidents`: "1 week"
       expected a whole number and a unit (ms, s, m, h, d), such as "30s" or "400d"
-    14-duration.toml:3:11: `archive` is 400
-      expected text in quotes
+    14-duration.toml:3:11: invalid value for `archive`: 400
+      expected a quoted string
 
     15-retention.toml:3:1: `archive` is shorter than `incidents`
-      an archived incident would be expired at once: make `archive` the longer one
+      archived incidents would expire immediately: make `archive` longer than `incidents`
 
-    16-limits.toml:2:15: `connections` is -1
+    16-limits.toml:2:15: invalid value for `connections`: -1
       expected a whole number from 1 to 1000000
-    16-limits.toml:3:12: `requests` is 1.5
+    16-limits.toml:3:12: invalid value for `requests`: 1.5
       expected a whole number from 1 to 100000
-    16-limits.toml:4:11: `waiting` is "12KiB"
-      expected at least 1MiB: one entry can be as large
-    16-limits.toml:5:13: `free_disk` is "lots"
+    16-limits.toml:4:11: invalid value for `waiting`: "12KiB"
+      expected at least 1MiB, the maximum size of one entry
+    16-limits.toml:5:13: invalid value for `free_disk`: "lots"
       expected a whole number and a unit (KiB, MiB, GiB), such as "64MiB"
 
-    17-no-table.toml:1:7: `tls` is "cert.pem"
-      expected a table: write [tls] on a line of its own, and its keys below
+    17-no-table.toml:1:7: invalid value for `tls`: "cert.pem"
+      expected a table: put [tls] on its own line, followed by its keys
 
     18-duplicate.toml:2:1: duplicate key
 
     19-far-from-anything.toml:1:1: unknown key `colour`
-      known keys: listen, public_url, html_origin, node, data, trusted_proxies, tls, smtp, cloudwatch, store, deliver, retention, limits, watch, backup, privacy, oidc
+      known keys: listen, public_url, html_origin, node, data, trusted_proxies, tls, smtp, cloudwatch, store, deliver, retention, limits, watch, buffer, backup, privacy, oidc
     "#);
 }
 
@@ -167,14 +167,14 @@ async fn config_check_says_what_serve_would() {
     listen	http://0.0.0.0:80
     data	state
     incidents	sqlite:pd.db
-    e-mail	none
+    email	none
     = 0
     ");
     std::fs::write(&file, "lisen = \"0.0.0.0:80\"\n[limits]\nrequests = 0\n").unwrap();
     assert_snapshot!(world.pd("config check --config pd.toml").await.snapshot_text(), @r"
     ! error: pd.toml:1:1: unknown key `lisen`
     !   did you mean `listen`?
-    ! error: pd.toml:3:12: `requests` is 0
+    ! error: pd.toml:3:12: invalid value for `requests`: 0
     !   expected a whole number from 1 to 100000
     = 2
     ");

@@ -15,10 +15,10 @@ async fn a_context_is_made_shown_renamed_and_forgotten() {
     assert!(ran.code == 0 && ran.stderr.contains("renamed a to laptop"), "{ran:?}");
     assert_eq!(world.pd("context show -q").await.stdout, "laptop\n");
     let ran = world.pd("context remove laptop").await;
-    assert!(ran.code == 0 && ran.stderr.contains("b is the current context"), "{ran:?}");
+    assert!(ran.code == 0 && ran.stderr.contains("switched to b, the only remaining context"), "{ran:?}");
     assert_eq!(world.pd("context list -q").await.stdout, "b\n");
     let ran = world.pd("context remove laptop").await;
-    assert!(ran.code == 2 && ran.stderr.contains("no context is called `laptop`"), "{ran:?}");
+    assert!(ran.code == 2 && ran.stderr.contains("context `laptop` not found"), "{ran:?}");
 }
 
 #[tokio::test]
@@ -50,10 +50,11 @@ async fn a_token_file_that_others_can_read_is_warned_about() {
         fake.url(),
         file.display()
     ));
+    let warning = format!("token file {} is readable by other users", file.display());
     for (mode, warned) in [(0o600, false), (0o644, true)] {
         set_mode(&file, mode);
         let ran = world.pd("list").await;
-        assert_eq!((ran.code, ran.stderr.contains("others can read the token in")), (0, warned), "{ran:?}");
+        assert_eq!((ran.code, ran.stderr.contains(&warning)), (0, warned), "{ran:?}");
     }
 }
 

@@ -15,15 +15,15 @@ async fn the_beginning_of_an_id_is_enough() {
     assert_eq!(world.pd("show qab0 -q").await.stdout, "QAB00000000010\n");
     assert_eq!(world.pd("ack Q000000000001 -q").await.code, 2);
     assert_snapshot!(world.pd("show Q000").await.snapshot_text(), @r"
-    ! error: `Q000` may be any of 2
+    ! error: `Q000` is ambiguous (2 matches)
     !   Q0000000000012 #12 disk full on db-1\x1b]0;x\x07
     !   Q0000000000011 #11 queue too long
-    ! hint: give more of the id, or the number
+    ! hint: use a longer ID prefix, or the incident number
     = 2
     ");
     assert_snapshot!(world.pd("show QZZZ").await.snapshot_text(), @r"
-    ! error: no incident is called `QZZZ`
-    ! hint: `pd list --all` shows which incidents there are
+    ! error: incident QZZZ not found
+    ! hint: run `pd list --all` to list incidents
     = 5
     ");
 }
@@ -36,7 +36,7 @@ async fn what_is_not_found_is_listed_by_its_own_command() {
         ("api GET /schedules/P1A2B3C/overrides/Q1", "`pd override list SCHEDULE`"),
         ("api GET /services/PXXXXXX", "`pd service list`"),
         ("api GET /feeds/P1A2B3C", "`pd feed list`"),
-        ("api GET /nowhere", "the server knows no such path"),
+        ("api GET /cover_requests/1", "`pd cover list`"),
         ("list --service nowhere", "`pd service list`"),
     ] {
         let ran = world.pd(line).await;
@@ -48,7 +48,7 @@ async fn what_is_not_found_is_listed_by_its_own_command() {
     let ran = world.pd("list --service 'service 2'").await;
     assert_eq!(ran.code, 0, "a whole name wins: {}", ran.stderr);
     assert_snapshot!(world.pd("list --service P00024").await.snapshot_text(), @r"
-    ! error: `P00024` may be any of 10
+    ! error: `P00024` is ambiguous (10 matches)
     !   P000240 service 240
     !   P000241 service 241
     !   P000242 service 242
@@ -59,7 +59,7 @@ async fn what_is_not_found_is_listed_by_its_own_command() {
     !   P000247 service 247
     !   P000248 service 248
     !   P000249 service 249
-    ! hint: give more of the name, or the id; `pd service list` shows them all
+    ! hint: use the full name or the ID; run `pd service list` to see what is available
     = 2
     ");
 }
@@ -78,7 +78,7 @@ async fn nothing_is_done_in_a_dry_run() {
     = 0
     ");
     assert_snapshot!(world.pd("urgency low 12 --dry-run").await.snapshot_text(), @r"
-    would be changed #12 disk full on db-1\x1b]0;x\x07
+    would change #12 disk full on db-1\x1b]0;x\x07
     = 0
     ");
     assert_eq!(world.pd("snooze 12 --dry-run -q").await.stdout, "Q0000000000012\n");
@@ -102,8 +102,8 @@ async fn the_words_of_the_community_cli_are_understood() {
     = 0
     ");
     assert_snapshot!(world.pd("incident list -b nowhere").await.snapshot_text(), @r"
-    ! error: no context is called `nowhere`
-    ! hint: `pd context list` shows them all
+    ! error: context `nowhere` not found
+    ! hint: run `pd context list` to list contexts
     = 2
     ");
     let tokenless = Machine::new().env("PD_URL", &fake.url());
@@ -111,12 +111,12 @@ async fn the_words_of_the_community_cli_are_understood() {
     assert_eq!(tokenless.pd(&format!("incident list --token {token} -s open -p")).await.code, 0);
     assert_eq!(fake.tokens().last().unwrap().as_deref(), Some(format!("Token token={token}").as_str()));
     assert_snapshot!(world.pd("incident create -t x").await.snapshot_text(), @r"
-    ! error: `pd incident create` of PagerDuty's community CLI is not supported
-    ! hint: `pd trigger SUMMARY` opens one by an event, `pd api POST /incidents` by REST
+    ! error: the PagerDuty community CLI command `pd incident create` is not supported
+    ! hint: use `pd trigger SUMMARY` (Events API) or `pd api POST /incidents` (REST API)
     = 2
     ");
     assert_snapshot!(world.pd("auth add -o json").await.snapshot_text(), @r#"
-    ! {"error":{"code":"usage","exit":2,"hint":"`pd login URL`, `pd context add NAME --url URL --token-file FILE`, and `pd context list`","message":"`pd auth` of PagerDuty's community CLI is not supported"}}
+    ! {"error":{"code":"usage","exit":2,"hint":"use `pd login URL`, `pd context add NAME --url URL --token-file FILE` or `pd context list`","message":"the PagerDuty community CLI command `pd auth` is not supported"}}
     = 2
     "#);
     let help = world.pd("help pagerduty-cli").await.stdout;
@@ -154,8 +154,8 @@ async fn help_is_about_topics_and_commands() {
         assert!(!ran.stdout.contains('\u{1b}'), "{line}: a pipe has no colour");
     }
     assert_snapshot!(world.pd("help formating").await.snapshot_text(), @r"
-    ! error: there is no help for `formating`
-    ! hint: did you mean `formatting`? topics are commands, environment, exit-codes, formatting, names, options, pagerduty, pagerduty-cli, times; `pd --help` lists the commands
+    ! error: unknown command or help topic `formating`
+    ! hint: did you mean `formatting`? available topics: commands, environment, exit-codes, formatting, names, options, pagerduty, pagerduty-cli, times; run `pd --help` to list commands
     = 2
     ");
     assert_snapshot!(world.pd("lst").await.snapshot_text(), @r"

@@ -12,12 +12,12 @@ async fn errors_say_what_to_do() {
     let fake = MockServer::start().await;
     let world = Machine::with(&fake);
     assert_snapshot!(world.pd("show 99").await.snapshot_text(), @r"
-    ! error: no incident is called `99`
-    ! hint: `pd list --all` shows which incidents there are
+    ! error: incident 99 not found
+    ! hint: run `pd list --all` to list incidents
     = 5
     ");
     assert_snapshot!(world.pd("show 99 -o json").await.snapshot_text(), @r#"
-    ! {"error":{"code":"not_found","exit":5,"hint":"`pd list --all` shows which incidents there are","message":"no incident is called `99`"}}
+    ! {"error":{"code":"not_found","exit":5,"hint":"run `pd list --all` to list incidents","message":"incident 99 not found"}}
     = 5
     "#);
     assert_snapshot!(world.pd("list --status open").await.snapshot_text(), @r"
@@ -41,43 +41,43 @@ async fn errors_say_what_to_do() {
     = 2
     "#);
     assert_snapshot!(world.pd("list --context tset").await.snapshot_text(), @r"
-    ! error: no context is called `tset`
-    ! hint: did you mean `test`? `pd context list` shows them all
+    ! error: context `tset` not found
+    ! hint: did you mean `test`? run `pd context list` to list contexts
     = 2
     ");
     assert_snapshot!(Machine::new().pd("list").await.snapshot_text(), @r"
-    ! error: no server is set up
-    ! hint: start one with `pd serve`, or name one: `pd context add NAME --url URL --token-file FILE`
+    ! error: no server is configured
+    ! hint: run `pd login URL` to sign in to a server, or `pd serve` to start one
     = 2
     ");
     assert_snapshot!(Machine::new().env("PD_URL", "localhost").pd("list").await.snapshot_text(), @r#"
-    ! error: PD_URL is no address
-    ! hint: it does not say whether it is http or https: expected a server's address, such as "https://pd.example.com"
+    ! error: invalid URL in PD_URL
+    ! hint: the scheme is missing: expected a server URL, such as "https://pd.example.com"
     = 2
     "#);
     assert_snapshot!(Machine::with(&fake).env("PD_TOKEN", "wrong").pd("list").await.snapshot_text(), @r"
-    ! error: the server did not accept the token: Authentication failed
-    ! hint: set a token in PD_TOKEN, or with `pd context add NAME --url URL --token-file FILE`
+    ! error: the server rejected the token: Authentication failed
+    ! hint: run `pd login URL`, set PD_TOKEN, or add a token with `pd context add NAME --url URL --token-file FILE`
     = 4
     ");
     let no_key = Machine::new().env("PD_URL", &fake.url());
     assert_snapshot!(no_key.pd("trigger x").await.snapshot_text(), @r"
     ! error: no routing key is set
-    ! hint: give --routing-key or PD_ROUTING_KEY, or add `routing_key` to the context
+    ! hint: pass --routing-key, set PD_ROUTING_KEY, or add `routing_key` to the context
     = 2
     ");
     assert_snapshot!(no_key.pd("trigger x --routing-key 0").await.snapshot_text(), @r"
-    ! error: the server refused with 400: Event object is invalid: Invalid routing key
+    ! error: Invalid routing key
     = 1
     ");
     assert_snapshot!(world.pd("trigger ' '").await.snapshot_text(), @r"
     ! error: the summary is empty
-    ! hint: say in one line what is wrong
+    ! hint: describe the problem in one line
     = 2
     ");
     assert_snapshot!(world.pd("ack - -q").await.snapshot_text(), @r"
-    ! error: no incident is named
-    ! hint: give numbers, ids or dedup keys
+    ! error: no incidents specified
+    ! hint: pass incident numbers, IDs or dedup keys
     = 2
     ");
 }
@@ -99,15 +99,15 @@ async fn a_server_that_is_away_is_waited_for() {
     let shown = world.pd("list").await.snapshot_text().replace(&url, "URL");
     assert_snapshot!(shown, @r"
     ! error: cannot reach URL: connection refused
-    ! hint: is `pd serve` running there? `pd context show` shows which server is used
+    ! hint: check that `pd serve` is running; `pd context show` shows which server you are using
     = 6
     ");
     let shown = world.pd("ack 11 queue").await.snapshot_text().replace(&url, "URL");
     assert_snapshot!(shown, @r"
     ! error: 11: cannot reach URL: connection refused
-    ! hint: is `pd serve` running there? `pd context show` shows which server is used
+    ! hint: check that `pd serve` is running; `pd context show` shows which server you are using
     ! error: queue: cannot reach URL: connection refused
-    ! hint: is `pd serve` running there? `pd context show` shows which server is used
+    ! hint: check that `pd serve` is running; `pd context show` shows which server you are using
     = 6
     ");
 }
@@ -120,8 +120,8 @@ async fn what_is_no_server_is_noticed() {
     let world = Machine::new().env("PD_URL", &url);
     let shown = world.pd("list --timeout 200ms").await.snapshot_text().replace(&url, "URL");
     assert_snapshot!(shown, @r"
-    ! error: cannot reach URL: no answer in time
-    ! hint: is `pd serve` running there? `pd context show` shows which server is used
+    ! error: cannot reach URL: timed out
+    ! hint: check that `pd serve` is running; `pd context show` shows which server you are using
     = 6
     ");
     drop(listener);

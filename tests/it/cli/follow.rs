@@ -62,12 +62,8 @@ async fn a_server_without_a_stream_is_asked_again_and_again() {
     }
     assert_eq!(waiting.wait().await.unwrap().code(), Some(0), "{said}");
     assert!(shown.contains("\"resolved\""), "{shown}");
-    assert_eq!(
-        said.matches("this server has no event stream: polling it every 5 seconds").count(),
-        1,
-        "{said}"
-    );
-    assert!(said.contains("offline since ") && said.contains("online again after "), "{said}");
+    assert_eq!(said.matches("this server has no event stream; polling every 5 seconds").count(), 1, "{said}");
+    assert!(said.contains("offline since ") && said.contains("reconnected after "), "{said}");
     list.kill().await.unwrap();
     // Each command requests the stream only once.
     let asked = fake.requests().iter().filter(|asked| asked.starts_with("GET /stream")).count();

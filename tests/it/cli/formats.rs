@@ -31,8 +31,8 @@ async fn columns_are_chosen_by_name() {
     = 0
     ");
     assert_snapshot!(world.pd("list --columns help").await.snapshot_text(), @r"
-    ! error: no column is called `help`
-    ! hint: there are number, status, urgency, service, title, created, assigned, id, alerts, changed, key
+    ! error: unknown column `help`
+    ! hint: available columns: number, status, urgency, service, title, created, assigned, id, alerts, changed, key, priority, lead
     = 2
     ");
     assert_snapshot!(world.pd("show 12 --columns incident_number,service.summary").await.snapshot_text(), @r"
@@ -40,8 +40,8 @@ async fn columns_are_chosen_by_name() {
     = 0
     ");
     assert_snapshot!(world.pd("list --columns id -o yaml").await.snapshot_text(), @r"
-    ! error: only table, wide and csv have columns, so this format cannot be used
-    ! hint: leave out -o
+    ! error: --columns cannot be used with this output format
+    ! hint: remove -o
     = 2
     ");
     // Options override the environment.

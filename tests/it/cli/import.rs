@@ -35,20 +35,20 @@ async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
         };
         let said = import();
         for words in [
-            "schedule `primary`: several are on call at once or by different clocks",
-            "policies page `primary (2)` with it",
-            "schedule `managers`: `Monthly` has turns of a month or a year, which layers do not have; the shifts of the next year are carried over as overrides",
-            "schedule `directors`: the API did not give it; it is made without layers",
-            "takes for transient; here all alerts page at once: `shop`",
+            "schedule `primary`: the schedule has concurrent shifts or multiple time zones",
+            "policies also page `primary (2)`",
+            "schedule `managers`: `Monthly` has monthly or yearly shifts, which layers do not support; the next year of shifts is imported as overrides",
+            "schedule `directors`: the API did not return this schedule, so it is created empty",
+            "auto-pause for transient alerts (pd pages immediately for all alerts): `shop`",
             "extensions: `chat`",
-            "incident_workflows: the API refused them",
-            "came before orchestrations; here their alerts page: `api`",
-            "routing is the same for 1 of the latest 2 alerts",
-            "such as `till7`: policy `web` with high urgency there, policy `Not routed` with high urgency here",
+            "incident_workflows: the API rejected the request",
+            "legacy service event rules (pd pages for their alerts): `api`",
+            "routing matches for 1 of the last 2 alerts",
+            "such as `till7`: policy `web` with high urgency in the source, policy `Not routed` with high urgency in pd",
         ] {
             assert!(said.contains(words), "no `{words}` in\n{said}");
         }
-        assert!(!said.contains("not there any more") && !said.contains("not understand"), "{said}");
+        assert!(!said.contains("no longer exists") && !said.contains("unsupported field"), "{said}");
         let bob = &rig.list("/users?query=bob&include[]=notification_rules", "users")[0];
         assert_eq!(bob["oncall_handoff_notification_rules"][0]["notify_advance_in_minutes"], 60);
         for (number, (source, is_held)) in (1..).zip([("lab", true), ("web-1", false)]) {

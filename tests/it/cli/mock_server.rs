@@ -288,7 +288,7 @@ async fn update(State(memory): State<Shared>, Json(body): Json<Value>) -> Respon
 }
 
 async fn get_incident_part(Path((id, part)): Path<(String, String)>, RawQuery(query): RawQuery) -> Response {
-    if id != "Q0000000000012" {
+    if id != "Q0000000000012" && part != "summary" {
         return page(Vec::new(), &part, "").into_response();
     }
     let alert = json!({"id": "Q0000000000A12", "type": "alert_reference", "summary": "disk full on db-1"});

@@ -10,12 +10,12 @@ use super::mock_server::MockServer;
 #[tokio::test]
 async fn without_arguments_it_says_what_is_common() {
     assert_snapshot!(Machine::new().pd("").await.snapshot_text(), @r"
-    On-call alerting that loses nothing.
+    On-call alerting that never loses an alert.
 
     Usage: pd COMMAND
 
     Common commands:
-      tui               Open the terminal UI; `pd` alone does, on a terminal
+      tui               Open the terminal UI (the default on a terminal)
       trigger SUMMARY   Trigger an incident
       list              List open incidents
       show INCIDENT     Show an incident with its alerts and timeline
@@ -24,6 +24,8 @@ async fn without_arguments_it_says_what_is_common() {
       resolve INCIDENT  Resolve an incident
       snooze INCIDENT   Snooze an incident
       note INCIDENT     Add a note
+      page WHO MESSAGE  Page a person, team or service
+      me                Show your shifts and incidents
       oncall            Show who is on call
       undo              Undo your last action
       status            Show server status
@@ -31,8 +33,9 @@ async fn without_arguments_it_says_what_is_common() {
       demo              Run a demo server
       serve             Run the server
 
-    An incident is named by its number, id or dedup key.
-    `pd --help` lists all commands, `pd COMMAND --help` has examples.
+    New here? Run `pd demo`, `pd setup` or `pd login URL`.
+    Refer to an incident by its number, ID or dedup key.
+    Run `pd --help` for all commands, or `pd COMMAND --help` for examples.
     = 0
     ");
 }

@@ -27,10 +27,8 @@ async fn questions_are_understood() {
     assert_snapshot!(world.pd("show Q0012AAAAAAAAA").await.snapshot_text(), @r"
     #12 trouble 12
     triggered, high urgency, service shop, opened at 2026-01-05T07:00:00Z
-    id Q0012AAAAAAAAA, key key-12
+    ID Q0012AAAAAAAAA, key key-12
     https://acme.pagerduty.com/incidents/12
-
-    Alerts
 
     Timeline
       2026-01-05T07:00:00Z  Triggered through the API.
@@ -83,32 +81,34 @@ async fn what_is_missing_is_said() {
     let vendor = MockPagerDuty::start().await;
     let world = pagerduty_machine(&vendor);
     assert_snapshot!(world.pd("undo").await.snapshot_text(), @r"
-    ! error: this server has no /undo: it is an addition of `pd`
-    ! hint: `pd help pagerduty` lists what works with PagerDuty's own API
+    ! error: /undo is a pd extension that this server does not support
+    ! hint: see `pd help pagerduty` for the commands that work with PagerDuty
     = 1
     ");
-    assert!(world.pd("list --held").await.stderr.contains("this server has no held incidents"));
+    let unsupported = "is a pd extension that this server does not support";
+    assert!(world.pd("list --held").await.stderr.contains(&format!("--held {unsupported}")));
     for line in
         ["status", "check", "explain 12", "feed list", "key list", "rule list", "drill list", "export"]
     {
         let ran = world.pd(line).await;
-        assert!(ran.stderr.contains("this server has no /"), "{line}: {}", ran.stderr);
+        let names_path = ran.stderr.split(' ').any(|word| word.starts_with('/'));
+        assert!(names_path && ran.stderr.contains(unsupported), "{line}: {}", ran.stderr);
     }
     assert_snapshot!(world.pd("escalate 12").await.snapshot_text(), @r"
-    ! error: PagerDuty does not report an incident's level
+    ! error: PagerDuty does not report an incident's escalation level
     ! hint: choose the level with --level
     = 2
     ");
     assert_snapshot!(world.pd("ack --all --me -y").await.snapshot_text(), @r"
-    ! error: the token belongs to the account, not to a user
-    ! hint: use the token of a user: `pd key create LABEL --user USER`
+    ! error: this is an account token, not a user token
+    ! hint: create a user token with `pd key create LABEL --user USER`
     = 2
     ");
     let nameless =
         Machine::new().env("PD_URL", vendor.url()).env("PD_TOKEN", TOKEN).env("PD_SERVER", "pagerduty");
     assert_snapshot!(nameless.pd("ack 12").await.snapshot_text(), @r"
-    ! error: #12: the server refused with 400: Invalid Input Provided: the From header is required
-    ! hint: set PD_FROM, or `from` in the context, to the e-mail address of a user
+    ! error: #12: the From header is required
+    ! hint: set PD_FROM, or `from` in the context, to a user's email address
     = 1
     ");
     let named = nameless.env("PD_FROM", EMAIL);

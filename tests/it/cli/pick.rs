@@ -63,7 +63,7 @@ async fn a_note_is_asked_for_after_its_incident() {
     terminal.wait_for_text("Note:");
     terminal.type_keys("drained by hand\r");
     assert_eq!(terminal.exit_code(), Some(0), "{}", terminal.text());
-    terminal.wait_for_text("noted on #11");
+    terminal.wait_for_text("added a note to #11");
 }
 
 #[tokio::test]

@@ -27,15 +27,15 @@ async fn events_wait_and_are_sent_first_and_in_order() {
     assert_snapshot!(shown(&world.pd("trigger one -k a").await, &fake), @r"
     a
     ! warning: cannot reach URL: connection refused
-    ! the event is spooled, not yet accepted; the next `pd` that reaches the server, or `pd spool flush`, sends it
+    ! the event is spooled, not yet accepted; pd will send it when you run `pd spool flush` or any other command that reaches the server
     = 8
     ");
     let ran = world.pd("trigger two -k b -o json").await;
     assert_eq!((ran.code, ran.json()["status"].clone()), (8, json!("spooled")));
     assert_snapshot!(shown(&world.pd("resolve a").await, &fake), @r"
     resolve spooled: a
-    ! warning: events before it are not accepted yet
-    ! the event is spooled, not yet accepted; the next `pd` that reaches the server, or `pd spool flush`, sends it
+    ! warning: earlier events have not been accepted yet
+    ! the event is spooled, not yet accepted; pd will send it when you run `pd spool flush` or any other command that reaches the server
     = 8
     ");
     assert_eq!(files(&world).len(), 3);
@@ -50,8 +50,8 @@ async fn events_wait_and_are_sent_first_and_in_order() {
     fake.listen();
     assert_snapshot!(shown(&world.pd("trigger three -k c").await, &fake), @r"
     c
-    ! sent 3 events that waited in the spool
-    ! accepted; `pd list` shows the incident
+    ! sent 3 events from the spool
+    ! event accepted; run `pd list` to see the incident
     = 0
     ");
     assert_eq!(fake.event_lines(), ["trigger a", "trigger b", "resolve a", "trigger c"]);
@@ -70,7 +70,7 @@ async fn a_question_sends_what_waits_too() {
     assert_eq!(world.pd("trigger one -k a").await.code, 8);
     fake.listen();
     let ran = world.pd("list -q").await;
-    assert_eq!((ran.code, ran.stderr.as_str()), (0, "sent 1 event that waited in the spool\n"));
+    assert_eq!((ran.code, ran.stderr.as_str()), (0, "sent 1 event from the spool\n"));
     assert!(fake.requests()[0].starts_with("POST /v2/enqueue"));
 }
 
@@ -119,13 +119,13 @@ async fn old_events_need_a_word() {
 
     fake.listen();
     assert_snapshot!(shown(&world.pd("spool flush").await, &fake), @r"
-    ! sent 1 event that waited in the spool
-    ! warning: 1 event in the spool older than a day: `pd spool flush --stale` sends, `pd spool drop --all` drops
+    ! sent 1 event from the spool
+    ! warning: the spool contains 1 event older than a day; send with `pd spool flush --stale`, or discard with `pd spool drop --all`
     = 0
     ");
     assert_eq!(world.pd("spool list -o json").await.json()[0]["state"], "stale");
     assert_snapshot!(shown(&world.pd("spool flush --stale").await, &fake), @r"
-    ! sent 1 event that waited in the spool
+    ! sent 1 event from the spool
     = 0
     ");
     assert_eq!(fake.event_lines(), ["trigger b", "trigger a"]);
@@ -140,9 +140,9 @@ async fn what_is_refused_moves_aside() {
     std::fs::write(world.spool().join("0000000000000003-x.json"), "{half").unwrap();
     fake.listen();
     assert_snapshot!(shown(&world.pd("spool flush").await, &fake), @r"
-    ! sent 1 event that waited in the spool
-    ! warning: a spooled event was moved aside as rejected: a: the server refused with 400: Event object is invalid: Invalid routing key
-    ! warning: a spooled event was moved aside as rejected: 0000000000000003-x: key must be a string at line 1 column 2
+    ! sent 1 event from the spool
+    ! warning: the server rejected a queued event: a: Invalid routing key
+    ! warning: the server rejected a queued event: 0000000000000003-x: key must be a string at line 1 column 2
     = 7
     ");
     assert_eq!(fake.event_lines(), ["trigger b"]);
@@ -199,8 +199,8 @@ async fn a_full_spool_says_so() {
         std::fs::write(world.spool().join(format!("{n:016}-x.json")), entry.to_string()).unwrap();
     }
     assert_snapshot!(shown(&world.pd("trigger one -k a").await, &fake), @r"
-    ! error: cannot spool the event: the spool is full: it holds 10000 events
-    ! hint: `pd spool flush` sends the queued events, `pd spool drop` deletes them
+    ! error: cannot spool the event: the spool is full (10000 events)
+    ! hint: run `pd spool flush` to send the queued events, or `pd spool drop` to delete them
     = 1
     ");
 }

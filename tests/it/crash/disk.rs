@@ -66,8 +66,8 @@ fn a_full_disk_refuses_and_recovers() {
     });
     let output = world.rig.pd(&["status"]);
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    let store = said.lines().find(|line| line.starts_with("store doors"));
-    assert!(store.is_some_and(|line| line.contains("8 MiB are kept for pages")), "{output:?}");
+    let store = said.lines().find(|line| line.starts_with("store intake"));
+    assert!(store.is_some_and(|line| line.contains("8 MiB reserved for paging")), "{output:?}");
     assert!(!world.rig.ok(&["list"]).is_empty());
     // Another program fills the rest: nothing can be written at all.
     disk.fill();

@@ -55,6 +55,10 @@ impl Fixture {
     }
 }
 
+fn names_fatal_error(log: &str) -> bool {
+    log.contains("unknown state; exiting") || log.contains("fatal error; exiting")
+}
+
 fn assert_reason(answer: &Response) {
     assert_eq!(answer.status, 503, "{answer}");
     assert!(String::from_utf8_lossy(&answer.body).contains("read-only"), "no reason in {answer}");
@@ -119,11 +123,11 @@ impl Fixture {
         let list = self.rig.ok(&["list"]);
         assert!(list.contains("before-0") && list.contains("before-19"), "{list}");
         let shown = self.rig.ok(&["show", "before-7"]);
-        assert!(shown.contains("First event of disk of before-7 is full"), "{shown}");
+        assert!(shown.contains("First event for disk of before-7 is full"), "{shown}");
         assert!(!self.rig.ok(&["log", "before-7"]).is_empty());
         let output = self.rig.pd(&["status"]);
         let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        let store = said.lines().find(|line| line.starts_with("store doors"));
+        let store = said.lines().find(|line| line.starts_with("store intake"));
         assert!(store.is_some_and(|line| line.contains("read-only")), "{output:?}");
         assert_eq!(output.status.code(), Some(1), "pd status of a server that is not ready");
     }
@@ -145,7 +149,7 @@ fn a_disk_that_turns_read_only_under_load_loses_nothing() {
         let ended = world.rig.wait_for_exit(Duration::ZERO);
         switch.recover();
         if ended.is_some() {
-            assert!(world.rig.output().contains("must end"), "{}", world.rig.output());
+            assert!(names_fatal_error(&world.rig.output()), "{}", world.rig.output());
             world.rig.up();
             load.redirect(&world.rig.context().address);
         }
@@ -164,7 +168,7 @@ fn a_disk_that_fails_to_sync_ends_the_server() {
     switch.fail_syncs();
     let ended = world.rig.wait_for_exit(LIMIT).expect("the server keeps running after a failed sync");
     assert_eq!(ended.signal(), Some(rustix::process::Signal::ABORT.as_raw()), "{}", world.rig.output());
-    assert!(poll(LIMIT, || world.rig.output().contains("must end")), "no reason in {}", world.rig.output());
+    assert!(poll(LIMIT, || names_fatal_error(&world.rig.output())), "no reason in {}", world.rig.output());
     // It does not start while the disk fails.
     let said = world.rig.try_up().expect_err("the server started on a disk that does not sync");
     assert!(said.contains("Input/output error"), "no reason in {said}");

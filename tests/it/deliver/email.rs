@@ -106,7 +106,7 @@ async fn a_mail_that_was_not_written_to_its_end_was_surely_not_taken() {
         let email = Email::new(config(&[server.url()], timeout), clock()).unwrap();
         let (word, said) = outcome_text(&email.send(&message).await);
         assert_eq!(word, "retry", "{behaviour:?}: {said}");
-        assert!(said.contains("while sending the mail"), "{said}");
+        assert!(said.contains("while sending the message"), "{said}");
     }
     assert_eq!(server.mails().len(), 0);
 }
@@ -152,7 +152,7 @@ async fn refusals_of_all_relays_are_told() {
     let said = said
         .replace(&first.address().port().to_string(), "FIRST")
         .replace(&second.address().port().to_string(), "SECOND");
-    insta::assert_snapshot!(format!("{word}: {said}"), @r##"retry: smtp://127.0.0.1:FIRST, while naming the recipient: it answered 450 4.2.0 <(address)> greylisted; smtp://127.0.0.1:SECOND, while connecting: it answered 421 busy"##);
+    insta::assert_snapshot!(format!("{word}: {said}"), @r##"retry: smtp://127.0.0.1:FIRST, while sending RCPT TO: the relay returned 450 4.2.0 <(address)> greylisted; smtp://127.0.0.1:SECOND, while connecting: the relay returned 421 busy"##);
 }
 
 #[tokio::test]
@@ -189,13 +189,13 @@ async fn send_with_fallback(
 
 #[tokio::test]
 async fn relays_are_understood_as_they_answer() {
-    const NAME: &str = "set `helo` in [deliver.email] to this machine's full name in DNS";
+    const NAME: &str = "set `helo` in [deliver.email] to this host's fully qualified domain name";
     const LOGIN: &str = "check `username` and `password_file` in [deliver.email]";
     const RELAYING: &str =
-        "log in there (`username`, `password_file`), or have the relay accept mail from this machine";
+        "set `username` and `password_file` to authenticate, or allow this host to send through the relay";
     for house in [RelayKind::Postfix, RelayKind::Exchange, RelayKind::Google] {
         let login = if house == RelayKind::Postfix {
-            "have the relay accept this machine's IP address, or use another relay"
+            "allow this host's IP address on the relay, or use a different relay"
         } else {
             LOGIN
         };
@@ -269,7 +269,7 @@ async fn a_relay_hears_what_it_offers_to_hear() {
     assert_eq!(outcome_text(&send(&[small.url(), large.url()], LONG_TIMEOUT).await).0, "sent");
     let (word, said) = outcome_text(&send(&[small.url()], LONG_TIMEOUT).await);
     assert_eq!(word, "permanent", "{said}");
-    assert!(said.contains("bytes, and the relay takes 100 at most"), "{said}");
+    assert!(said.contains("bytes, which exceeds the relay's limit of 100"), "{said}");
 
     let mut message = fixture::message();
     message.to.address = "änn@example.com".to_owned();

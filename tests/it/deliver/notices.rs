@@ -37,7 +37,7 @@ fn a_post_pages_nobody_and_follows_its_incident() {
     assert!(check(&rig).contains("never reaches anyone"), "{}", check(&rig));
     assert!(
         rig.ok(&["simulate", "--service", "default", "--summary", "disk full"])
-            .contains("Posted in ops by slack")
+            .contains("Posted to ops via Slack")
     );
 
     // PagerDuty's clients send levels back without what they do not know.
@@ -46,13 +46,13 @@ fn a_post_pages_nobody_and_follows_its_incident() {
     policy["escalation_rules"][0].as_object_mut().unwrap().remove("channels").unwrap();
     let path = format!("/escalation_policies/{}", policy["id"].as_str().unwrap());
     rig.rest("PUT", &path, Some(&json!({ "escalation_policy": policy })));
-    assert!(rig.ok(&["policy", "show", "default"]).contains("posts in ops"));
+    assert!(rig.ok(&["policy", "show", "default"]).contains("posts to ops"));
 
     rig.trigger("db");
     rig.wait_until("it is posted", SOON, || !chat.messages().is_empty());
     rig.wait_until("nobody is reached", SOON, || {
         let shown = rig.ok(&["log", "1"]);
-        shown.contains("Posted in ops by slack") && shown.contains("Level 1 reached nobody")
+        shown.contains("Posted to ops via Slack") && shown.contains("Level 1 reached nobody")
     });
     rig.ok(&["ack", "1"]);
     rig.wait_until("the post changes", SOON, || {
@@ -118,7 +118,10 @@ fn a_shift_is_announced_and_its_test_page_is_answered() {
     }));
     let test = phones.wait_for(BOB, 1, SOON);
     assert!(test.get("Body").starts_with("Test page: you are on call for primary from to"), "{test:?}");
-    assert!(check(&rig).contains("bob: has not answered the test page"), "{}", check(&rig));
+    let report = check(&rig);
+    let is_about_test =
+        |row: &str| row.contains("user bob") && row.contains("has not acknowledged the test page");
+    assert!(report.lines().any(is_about_test), "{report}");
     let (_, reply) = twilio::write(&rig.url(), "SM1", BOB, "4", twilio::TOKEN);
     assert!(reply.contains("pd can reach you here"), "{reply}");
     assert!(!check(&rig).contains("test page"));

@@ -203,15 +203,15 @@ fn a_test_is_loud_and_its_page_says_whether_it_was_answered() {
     page_by(&rig, "bob", "oncall-x7", None);
     rig.ok(&["user", "test", "bob"]);
     let test = server.published().remove(0);
-    assert_eq!((&test["priority"], &test["actions"][0]["label"]), (&json!(5), &json!("It reached me")));
+    assert_eq!((&test["priority"], &test["actions"][0]["label"]), (&json!(5), &json!("Confirm receipt")));
     let page = || {
         let path = test["click"].as_str().unwrap().strip_prefix(&rig.url()).unwrap();
         Connection::open(&rig.context().address).unwrap().request("GET", path, "", None).unwrap().to_string()
     };
-    assert!(page().contains("It reached me"), "{}", page());
+    assert!(page().contains("Confirm receipt"), "{}", page());
     assert!(press(&rig, &test["actions"][0]).starts_with("HTTP/1.1 200"));
-    assert!(page().contains("This was a test"), "{}", page());
-    assert!(rig.ok(&["user", "show", "bob"]).contains("test answered"));
+    assert!(page().contains("Test complete"), "{}", page());
+    assert!(rig.ok(&["user", "show", "bob"]).contains("test page acknowledged"));
 }
 
 #[test]

@@ -92,12 +92,12 @@ fn a_test_rings_until_it_is_confirmed_or_answered_elsewhere() {
     let bob = page_by(&rig, KIND, "bob", &key("bob"), None);
     assert_eq!(rig.pd(&["user", "test", "bob", "--wait", "1s"]).status.code(), Some(1));
     assert_eq!((server.messages()[0]["priority"].as_str(), server.ringing()), ("2", 1));
-    assert!(!rig.ok(&["user", "show", "bob"]).contains("test answered"));
+    assert!(!rig.ok(&["user", "show", "bob"]).contains("test page acknowledged"));
     // Its code is an answer, too.
     let code: String = server.messages()[0]["title"].chars().filter(char::is_ascii_digit).collect();
     rig.ok(&["user", "verify", &code, "--user", &bob]);
     rig.wait_until("it stops", SOON, || server.ringing() == 0);
-    assert!(rig.ok(&["user", "show", "bob"]).contains("test answered"));
+    assert!(rig.ok(&["user", "show", "bob"]).contains("test page acknowledged"));
 
     let told = std::thread::scope(|scope| {
         scope.spawn(|| {

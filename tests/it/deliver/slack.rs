@@ -191,7 +191,7 @@ fn a_button_acknowledges_and_the_message_says_so() {
         rig.post_event(&pd_kit::rig::event(&rig.context().routing_key, "resolve", "first")).status,
         202
     );
-    rig.wait_until("the message shows it", SOON, || shown().contains("esolved by its monitoring"));
+    rig.wait_until("the message shows it", SOON, || shown().contains("esolved by the alert source"));
     assert!(!shown().contains("\"Resolve\""), "{}", shown());
 
     // Whoever presses an invalid button learns why nothing happens.

@@ -19,8 +19,8 @@ async fn what_an_answer_means() {
     for (failure, expected, part) in [
         (None, "sent", "202 Accepted by the workflow"),
         (Some(Failure::TooMany(7)), "retry", "429"),
-        (Some(Failure::SwitchedOff), "permanent", "switched off"),
-        (Some(Failure::Forbidden), "permanent", "let anyone trigger the workflow"),
+        (Some(Failure::SwitchedOff), "permanent", "turned off"),
+        (Some(Failure::Forbidden), "permanent", "allow anyone to trigger the workflow"),
         (Some(Failure::Deleted), "permanent", "create a new one"),
         (Some(Failure::PostedAndFailed), "unknown", "502"),
         (Some(Failure::PostedAndReset), "unknown", ""),

@@ -160,7 +160,7 @@ fn a_reply_is_about_its_message() {
     rig.wait_until("the bot replies", SOON, || server.messages().len() == 3);
     assert_eq!([status(&rig, 1), status(&rig, 2)], ["resolved", "triggered"]);
     let reply = server.messages()[2]["text"].as_str().unwrap().to_owned();
-    assert!(reply.starts_with("#1 ") && reply.contains("Waiting for you: #2"), "{reply}");
+    assert!(reply.starts_with("#1 ") && reply.contains("Still unacknowledged: #2"), "{reply}");
 }
 
 #[test]
@@ -195,9 +195,9 @@ fn the_status_says_that_answers_cannot_be_read() {
     let server = Server::start();
     server.garble_updates(json!({"ok": true}));
     let rig = paging_ann(&server);
-    let line = "provider telegram (answers): the answer is no list of updates";
+    let line = "provider telegram (answers): the response is not a list of updates";
     rig.wait_until("the status shows it", SOON, || rig.ok(&["status"]).contains(line));
-    assert!(rig.ok(&["status"]).contains("provider telegram (telegram): ok"));
+    assert!(rig.ok(&["status"]).contains("provider telegram: ok"));
 }
 
 #[tokio::test]

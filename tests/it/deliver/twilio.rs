@@ -69,7 +69,7 @@ async fn what_an_answer_means() {
         (Channel::Phone, ANN, Some(Failure::Refuse(400, 21215)), "retry", "21215"),
         (Channel::Sms, ANN, Some(Failure::AcceptAndFail), "unknown", "20500"),
         (Channel::Phone, ANN, Some(Failure::AcceptAndReset), "unknown", ""),
-        (Channel::Sms, ANN, Some(Failure::AcceptAndHang), "unknown", "no answer"),
+        (Channel::Sms, ANN, Some(Failure::AcceptAndHang), "unknown", "no response"),
         (Channel::Sms, UNSUBSCRIBED, None, "permanent", "text START"),
         (Channel::Sms, LANDLINE, None, "permanent", "21614"),
         (Channel::Phone, "+0", None, "permanent", "21217"),
@@ -143,7 +143,7 @@ fn texts_answer_several_pages_and_a_machine_gets_few_replies() {
 
     let pages = ["ann"; 2].map(|user| open_and_page(&rig, user));
     let said = ann(&rig, "4");
-    assert!(said.contains("<Message>#2 ") && said.contains("Waiting for you: #1."), "{said}");
+    assert!(said.contains("<Message>#2 ") && said.contains("Still unacknowledged: #1."), "{said}");
     assert_eq!(statuses(&rig, pages), ["triggered", "acknowledged"]);
     assert!(ann(&rig, "4").contains("<Message>#1 "));
     assert_eq!(statuses(&rig, pages), ["acknowledged"; 2]);
@@ -203,13 +203,13 @@ fn whoever_texts_stop_is_told_and_shown_until_start() {
     let (mut ann, mut bob) = (telephone(ANN), telephone(BOB));
     assert!(ann(&rig, "Cancel").ends_with("<Response></Response>"));
     let call = server.wait_for(ANN, 1, SOON);
-    assert!(call.get("Twiml").contains("cannot page you by text message"), "{call:?}");
+    assert!(call.get("Twiml").contains("cannot page you by SMS"), "{call:?}");
     assert_eq!(severities(), ["warning"]);
     ann(&rig, "START");
     bob(&rig, "STOP");
     assert_eq!(severities(), ["problem"]);
-    assert!(String::from_utf8_lossy(&rig.pd(&["check"]).stdout).contains("user bob: has texted STOP"));
-    assert!(rig.ok(&["user", "show", "bob"]).contains("blocked by a STOP"));
+    assert!(String::from_utf8_lossy(&rig.pd(&["check"]).stdout).contains("user bob: replied STOP"));
+    assert!(rig.ok(&["user", "show", "bob"]).contains("opted out with STOP"));
     assert!(!rig.ok(&["user", "show", "ann@example.com"]).contains("STOP"));
 }
 
@@ -246,7 +246,7 @@ fn whoever_is_not_reached_is_called_and_then_the_next_level() {
     let call = server.wait_for(ANN, 2, SOON);
     assert!(call.is_call(), "{call:?}");
     let said = outcomes(&rig, 1);
-    let failed = ("undelivered".to_owned(), "not delivered: the phone is off or out of reach".to_owned());
+    let failed = ("undelivered".to_owned(), "not delivered: the phone is off or has no signal".to_owned());
     assert!(said.contains(&failed), "{said:?}");
     assert_eq!(report(&call, "no-answer", None), 200);
     // Not half an hour later.

@@ -153,9 +153,9 @@ async fn what_is_no_web_address_is_refused() {
     let webhook = webhook(&["0.0.0.0/0"], LONG_TIMEOUT);
     for (url, expected) in [
         ("", "invalid URL: it is empty"),
-        ("hook", "invalid URL: it has no host"),
-        ("ftp://example.com/", "invalid URL: it begins with ftp, not http or https"),
-        ("file:///etc/passwd", "invalid URL: it begins with file, not http or https"),
+        ("hook", "invalid URL: the hostname is missing"),
+        ("ftp://example.com/", "invalid URL: the scheme must be http or https, not ftp"),
+        ("file:///etc/passwd", "invalid URL: the scheme must be http or https, not file"),
         ("http://", "invalid URL: empty host"),
     ] {
         let outcome = webhook.send(&fixture::message_to(url)).await;

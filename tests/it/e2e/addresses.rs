@@ -19,7 +19,9 @@ fn an_address_that_is_taken_is_mailed_to() {
         let changed = world.rig.rest("PUT", &path, Some(&change));
         assert_eq!(changed["contact_method"]["address"], kept);
     }
-    for (typed, cause) in [("ann@example,com", "a domain cannot have `,`"), ("ann at home", "it has no @")] {
+    for (typed, cause) in
+        [("ann@example,com", "the domain cannot contain `,`"), ("ann at home", "the @ sign is missing")]
+    {
         let change = json!({"contact_method": {"type": "email_contact_method", "address": typed}});
         let refused = world.rig.request("PUT", &path, Some(change.to_string().as_bytes())).unwrap();
         assert_eq!(refused.status, 400);

@@ -30,7 +30,7 @@ fn whoever_lost_all_tokens_gets_one_on_the_machine() {
         String::from_utf8(rig.pd(&["key", "delete", &first, "--confirm", "first token"]).stderr).unwrap(),
         String::from_utf8(rig.pd(&["apply", "-f", "users.toml"]).stderr).unwrap(),
     ] {
-        let cause = format!("`{name}` is the last owner or admin with a token that works");
+        let cause = format!("`{name}` is the last owner or admin with a valid token");
         assert!(said.contains(&cause) && said.contains("pd key create"), "{said}");
     }
 
@@ -46,7 +46,7 @@ fn whoever_lost_all_tokens_gets_one_on_the_machine() {
     assert_eq!(rig.term(), Some(0));
     let later = rig.pd(&["admin", "token", "--data", &data, "--label", "after a fire"]);
     let said = String::from_utf8(later.stderr).unwrap();
-    assert!(later.status.success() && said.contains("no server runs"), "{said}");
+    assert!(later.status.success() && said.contains("no server is running"), "{said}");
     let later = String::from_utf8(later.stdout).unwrap();
     rig.up();
     let works = || request_as(&rig, later.trim(), "GET", "/tokens", None).status == 200;

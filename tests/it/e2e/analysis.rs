@@ -53,7 +53,7 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
             "problem: policy default (services: ",
             "): never reaches anyone",
             "the last resort",
-            "for console",
+            "the server is not running in a terminal",
         ],
     );
     let admin = rig.list("/users", "users").remove(0)["id"].as_str().unwrap().to_owned();
@@ -84,7 +84,7 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
         .find(|it| it["type"] == "policy_reaches_nobody")
         .unwrap();
     let all = check["findings"].as_array().unwrap().iter();
-    let told = all.filter(|it| it["summary"].as_str().unwrap().contains("by schedule Primary")).count();
+    let told = all.filter(|it| it["summary"].as_str().unwrap().contains("for schedule Primary")).count();
     assert_eq!(told, 1, "neither of the level nor of the schedule as well: {check}");
     assert!(!check.to_string().contains("schedule_gap"), "{check}");
     let span = &gap["spans"][0];
@@ -96,14 +96,15 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
     assert!(gap["spans"].as_array().unwrap().len() >= 7, "{gap}");
     assert_contains(
         &pd(&rig, &["check", "--weeks", "1"], 9),
-        &["nobody is on call by schedule Primary", "09:00 Asia/Tokyo", "(1h)"],
+        &["nobody is on call for schedule Primary", "09:00 Asia/Tokyo", "(1h)"],
     );
     add_webhook(&rig, &hook, &bob, 5);
     assert_contains(
         &pd(&rig, &["check"], 0),
-        &["warning: schedule Primary: at times nobody is on call (used by: default)"],
+        &["warning: schedule Primary: has gaps with nobody on call (used by: default)"],
     );
-    pd(&rig, &["check", "--strict"], 9);
+    let strict = String::from_utf8(pd(&rig, &["check", "--strict"], 9)).unwrap();
+    assert!(strict.contains("failed: ") && !strict.contains("ok: "), "{strict}");
     pd(&rig, &["check", "--weeks", "27"], 2);
 
     // Tomorrow at noon in Tokyo, when admin is on call.
@@ -118,7 +119,7 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
     assert_contains(
         &told,
         &[
-            "it would open an incident",
+            "the event would open an incident",
             "> bob by webhook (hook); level 2; rule: after 5m",
             "all levels have been paged",
         ],
@@ -132,10 +133,10 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
     rig.wait_until("the page is explained", Duration::from_secs(60), || {
         let output = rig.pd(&["explain", "disk"]);
         let told = String::from_utf8_lossy(&output.stdout).into_owned();
-        told.contains("paged by level 1, because the incident was triggered")
-            && told.contains("an override")
+        told.contains("paged at level 1 because the incident was triggered")
+            && told.contains("(override)")
             && told.contains("bob: not paged")
-            && told.contains("level 2 was not paged")
+            && told.contains("level 2 will be paged at ")
     });
     pd(&rig, &["ack", "disk"], 0);
     let explained = parse_json(&pd(&rig, &["explain", "disk", "-o", "json"], 0));
@@ -143,7 +144,7 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
         explained["people"].as_array().unwrap().iter().find(|it| it["user"]["summary"] == "bob").unwrap();
     assert_contains(
         bob["reasons"][0]["summary"].as_str().unwrap().as_bytes(),
-        &["level 2 was not paged", "had acknowledged"],
+        &["level 2 was not paged", "acknowledged at "],
     );
     pd(&rig, &["explain", "nothing-like-it"], 5);
 }

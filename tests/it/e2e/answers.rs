@@ -67,7 +67,7 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     }
     // Some press buttons; but not those of the next page.
     let (status, page) = browse(rig, "POST", &path, "", "choice=acknowledge");
-    assert!(status == 200 && page.contains("Tap once more"), "{page}");
+    assert!(status == 200 && page.contains("Tap again to confirm"), "{page}");
     assert_eq!(standing(rig), ("triggered".to_owned(), true));
 
     let (status, answer) = browse(rig, "POST", &path, "", "choice=acknowledge&sure=yes");
@@ -75,8 +75,8 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     assert!(answer.contains(&format!("location: {token}\r\n")), "{answer}");
     assert_eq!(standing(rig), ("acknowledged".to_owned(), false));
     let (_, page) = browse(rig, "GET", &path, "", "");
-    assert!(page.contains("acknowledged by you since "), "{page}");
-    world.wait_for_log("1", &["Acknowledged by ann-smith", "ann-smith answered the message by email"]);
+    assert!(page.contains("acknowledged by you at "), "{page}");
+    world.wait_for_log("1", &["Acknowledged by ann-smith", "ann-smith replied by email"]);
     assert_eq!(world.mail_recipients(), ["ann-smith@example.com"]);
 
     // The browser is known now, and a second time is no error.
@@ -94,6 +94,7 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
 #[test]
 fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_now() {
     let mut world = Fixture::prepare("");
+    world.rig.ignore_topology();
     world.rig.up();
     world.rig.keep_address();
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);

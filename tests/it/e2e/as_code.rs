@@ -94,7 +94,7 @@ fn a_file_is_planned_applied_and_exported() {
     let said = pd(&rig, &["apply", "-f", file, "--dry-run"], 0);
     assert_contains(
         &said,
-        &["+ user ann@example.org", "+ schedule primary", "+ service api", "nothing was done"],
+        &["+ user ann@example.org", "+ schedule primary", "+ service api", "to remove (dry run)"],
     );
     assert_contains(&pd(&rig, &["apply", "-f", file], 0), &["8 created, 0 changed, 0 removed"]);
     assert_contains(&pd(&rig, &["apply", "-f", file], 0), &["nothing to do"]);
@@ -128,7 +128,7 @@ fn a_file_is_planned_applied_and_exported() {
     fs::write(&path, FILE.replace("\"web\"\nurgency", "\"nowhere\"\nurgency")).unwrap();
     assert_contains(
         &pd(&rig, &["apply", "-f", file], 1),
-        &["oncall.toml: services[\"api\"]: escalation_policy: there is no escalation policy `nowhere`"],
+        &["oncall.toml: services[\"api\"]: escalation_policy: escalation policy `nowhere` not found"],
     );
     // Without a terminal there is no prompt.
     fs::write(&path, FILE).unwrap();
@@ -136,7 +136,7 @@ fn a_file_is_planned_applied_and_exported() {
     fs::write(&path, "maintenance_windows = []\n".to_owned() + &fewer).unwrap();
     assert_contains(
         &pd(&rig, &["apply", "-f", file], 0),
-        &["--prune removes them", "maintenance window upgrade"],
+        &["would be removed by --prune", "maintenance window upgrade"],
     );
     let asked = rig.pd(&["apply", "-f", file, "--prune"]);
     assert_ne!(asked.status.code(), Some(0));
@@ -164,9 +164,22 @@ fn an_account_elsewhere_is_taken_over_and_its_shifts_are_the_same() {
         args.extend(more);
         pd(&target, &args, code)
     };
-    assert_contains(&import(&["--dry-run"], 0), &["+ user ann@example.org", "nothing was done"]);
+    assert_contains(&import(&["--dry-run"], 0), &["+ user ann@example.org", "to remove (dry run)"]);
     assert_contains(&import(&[], 0), &["2 overrides created"]);
-    assert_contains(&import(&[], 0), &["nothing to do", "0 overrides created, 2 already existed"]);
+    let ids = target.home().join("ids.csv");
+    let repeated = import(&["--ids", ids.to_str().unwrap()], 0);
+    assert_contains(&repeated, &["nothing to do", "0 overrides created, 2 already existed"]);
+    let ids = fs::read_to_string(ids).unwrap();
+    let id_of = |rig: &Rig| schedule(rig, "")["id"].as_str().unwrap().to_owned();
+    assert_contains(
+        &ids,
+        &[
+            "type,name,old_id,new_id\n",
+            "\nuser,ann@example.org,P",
+            "\nservice,",
+            &format!(",{},{}\n", id_of(&source), id_of(&target)),
+        ],
+    );
 
     let now = SystemClock::new().now();
     let until = now.plus(Duration::from_secs(90 * 24 * 60 * 60));
@@ -205,4 +218,76 @@ fn an_account_elsewhere_is_taken_over_and_its_shifts_are_the_same() {
     let other = target.home().join("account.json");
     import(&["--save", other.to_str().unwrap()], 0);
     assert_contains(&pd(&target, &["apply", "-f", other.to_str().unwrap()], 0), &["nothing to do"]);
+}
+
+const CATALOG: &str = r#"
+teams = [{ name = "app", parent = "web" }, { name = "web" }]
+tags = [{ label = "prod", teams = ["app"], escalation_policies = ["default"] }]
+business_services = [{ name = "Checkout", team = "app", depends_on = [{ service = "api" }] }]
+
+[[services]]
+name = "api"
+escalation_policy = "default"
+depends_on = [{ service = "db" }]
+integrations = [{ name = "Monitors", vendor = "datadog" }]
+
+[[services.orchestration.sets]]
+id = "start"
+rules = [{ conditions = [{ expression = "event.source == 'lab'" }], actions = { priority = "P5" } }]
+
+[[services]]
+name = "db"
+escalation_policy = "default"
+"#;
+
+#[test]
+fn business_services_tags_and_orchestrations_are_applied_exported_and_pruned() {
+    let rig = Rig::start();
+    let path = rig.home().join("catalog.toml");
+    let apply = |text: &str| {
+        fs::write(&path, text).unwrap();
+        pd(&rig, &["apply", "-f", path.to_str().unwrap(), "--yes"], 0)
+    };
+    assert_contains(&apply(CATALOG), &["+ business service Checkout", "+ tag prod"]);
+    assert_contains(&apply(CATALOG), &["nothing to do"]);
+    let exported = pd(&rig, &["export"], 0);
+    assert_contains(
+        &exported,
+        &["parent = \"web\"", "vendor = \"Datadog\"", "actions = { priority = \"P5\" }"],
+    );
+    assert_contains(&apply(&exported), &["nothing to do"]);
+
+    assert_contains(
+        &pd(&rig, &["service", "show", "api"], 0),
+        &["Depends on\n  db\n", "Used by\n  Checkout (business service)", "active, 1 rule"],
+    );
+    assert_contains(&pd(&rig, &["business-service", "list"], 0), &["Checkout", "app"]);
+    assert_contains(
+        &pd(&rig, &["business-service", "show", "checkout"], 0),
+        &["team app", "Depends on\n  api"],
+    );
+
+    let service = rig.list("/services?query=db", "services").remove(0);
+    let bridge = json!({"conference_url": "https://meet.example.org/1"});
+    let incident =
+        json!({"incident": {"title": "down", "service": {"id": service["id"]}, "conference_bridge": bridge}});
+    let incident = rig.rest("POST", "/incidents", Some(&incident))["incident"].take();
+    assert_contains(
+        &pd(&rig, &["show", incident["id"].as_str().unwrap()], 0),
+        &["bridge: https://meet.example.org/1"],
+    );
+
+    let switched_off = r#"services = [{ name = "api", escalation_policy = "default", orchestration = { disabled = true } }]"#;
+    apply(switched_off);
+    assert_contains(&pd(&rig, &["export"], 0), &["disabled = true", "actions = { priority = \"P5\" }"]);
+
+    let swapped = r#"teams = [{ name = "web", parent = "app" }, { name = "app" }]"#;
+    assert_contains(&apply(swapped), &["2 changed"]);
+    let cleared = r#"services = [{ name = "api", escalation_policy = "default", depends_on = [], orchestration = {} }]"#;
+    assert_contains(&apply(cleared), &["depends_on: service db", "orchestration"]);
+    fs::write(&path, "teams = []\ntags = []\nbusiness_services = []").unwrap();
+    assert_contains(
+        &pd(&rig, &["apply", "-f", path.to_str().unwrap(), "--prune", "--yes"], 0),
+        &["4 removed"],
+    );
 }

@@ -33,12 +33,12 @@ fn events_that_can_never_be_accepted_are_told_why() {
         (r#"{"routing_key": "#.into(), "unrecognized object", "JSON parse error"),
         ("\u{0}\u{1}garbage".into(), "unrecognized object", "JSON parse error"),
         (String::new(), "unrecognized object", "JSON parse error"),
-        ("[]".into(), "invalid event", "the event must be a JSON object, not a list"),
+        ("[]".into(), "invalid event", "the event must be a JSON object, not an array"),
         ("null".into(), "invalid event", "must be a JSON object, not null"),
         ("[".repeat(200_000), "unrecognized object", "JSON parse error"),
         (of(|e| e["event_action"] = json!("explode")), "invalid event", "'event_action' is invalid"),
         (of(|e| e["routing_key"] = json!(null)), "invalid event", "'routing_key' is missing or blank"),
-        (of(|e| e["routing_key"] = json!("short")), "invalid event", "(should be 32 characters): it has 5"),
+        (of(|e| e["routing_key"] = json!("short")), "invalid event", "(should be 32 characters): got 5"),
         (
             changed_event(&rig, |e| e["routing_key"] = json!(unknown)).to_string(),
             "invalid event",
@@ -67,7 +67,7 @@ fn events_that_can_never_be_accepted_are_told_why() {
 
 #[test]
 fn bodies_have_a_bound_however_they_are_sent() {
-    let rig = Rig::start();
+    let rig = Rig::start_alone("");
     let fill = |bytes: usize| {
         let base = changed_event(&rig, |e| e["payload"]["custom_details"] = json!("")).to_string().len();
         changed_event(&rig, |e| e["payload"]["custom_details"] = json!("z".repeat(bytes - base))).to_string()
@@ -90,7 +90,7 @@ fn bodies_have_a_bound_however_they_are_sent() {
     assert_eq!(status(&chunked(&largest)), Some(202));
     let refused = chunked(&larger);
     assert_eq!(status(&refused), Some(413), "{refused}");
-    assert!(refused.contains("the event is too large: send only the end of its details"), "{refused}");
+    assert!(refused.contains("the event is too large: send only the last part of the details"), "{refused}");
     // A client that sends everything before it reads gets the error, too.
     let refused = enqueue(&rig, larger.as_bytes());
     assert_eq!(refused.status, 413, "{refused}");
@@ -132,7 +132,7 @@ fn a_long_event_loses_its_middle_rather_than_its_alarm() {
         let incidents = rig.list("/incidents", "incidents");
         let id = incidents.iter().find(|it| it["incident_key"] == key).unwrap()["id"].as_str().unwrap();
         let log = rig.ok(&["log", id]).replace('\n', " ");
-        assert!(log.contains("the middle of long texts was left out"), "{log}");
+        assert!(log.contains("long strings were truncated"), "{log}");
         rig.list(&format!("/incidents/{id}/alerts"), "alerts")[0]["body"]["details"].clone()
     };
     let log = details("long");
@@ -164,9 +164,9 @@ fn rest_says_what_is_wrong_with_a_request() {
     for (method, path, token, body, status, text) in [
         ("GET", "/incidents", "", None, 401, "Authentication failed"),
         ("GET", "/incidents", "wrongwrongwrongwrong", None, 401, "Authentication failed"),
-        ("GET", "/nowhere", token, None, 404, "there is nothing at /nowhere"),
-        ("PATCH", "/incidents", token, None, 405, "/incidents does not take PATCH"),
-        ("DELETE", "/v2/enqueue", token, None, 405, "events are sent by POST, not by DELETE"),
+        ("GET", "/nowhere", token, None, 404, "path /nowhere not found"),
+        ("PATCH", "/incidents", token, None, 405, "/incidents does not support PATCH"),
+        ("DELETE", "/v2/enqueue", token, None, 405, "events must be sent with POST, not DELETE"),
         ("GET", "/incidents/PNOPE00", token, None, 404, "PNOPE00"),
         ("GET", "/incidents?limit=many", token, None, 400, "limit"),
         ("GET", "/incidents?statuses[]=odd", token, None, 400, "odd"),
@@ -183,7 +183,7 @@ fn rest_says_what_is_wrong_with_a_request() {
     let long = json!({"user": {"type": "user", "name": "n".repeat(10_000), "email": "n@example.com"}});
     let answer = ask("POST", "/users", token, Some(&long.to_string()));
     assert_eq!(answer.status, 400, "{answer}");
-    assert!(answer.to_string().contains("at most 100"), "{answer}");
+    assert!(answer.to_string().contains("(maximum 100)"), "{answer}");
     let policy = &rig.list("/escalation_policies", "escalation_policies")[0]["id"];
     let user = &rig.list("/users", "users")[0]["id"];
     let delay = json!({"escalation_policy": {"escalation_rules": [
@@ -201,7 +201,7 @@ fn rest_says_what_is_wrong_with_a_request() {
 
 #[test]
 fn what_is_no_http_hurts_nobody() {
-    let rig = Rig::start();
+    let rig = Rig::start_alone("");
     let address = &rig.context().address;
     let body = event(&rig.context().routing_key, "trigger", "good").to_string();
     let good =
@@ -245,7 +245,7 @@ fn many_headers() -> String {
 
 #[test]
 fn http2_is_spoken_to_those_who_begin_with_it() {
-    let rig = Rig::start();
+    let rig = Rig::start_alone("");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let client = reqwest::Client::builder().http2_prior_knowledge().no_proxy().build().unwrap();

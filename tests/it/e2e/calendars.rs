@@ -64,9 +64,9 @@ fn what_other_programs_write_is_read_and_the_rest_is_told() {
     write_calendar(&rig, "leave.ics", LEAVE);
     let told = pd(&rig, "calendar import holidays.ics --name holidays --user mia");
     for part in [
-        "1 event of holidays: mia",
-        "New Moon has no duration, so it is no absence",
-        "old custom ended before it began",
+        "1 event in holidays for mia",
+        "New Moon has no duration, so it does not count as time off",
+        "old custom stops recurring before its start date",
     ] {
         assert!(told.contains(part), "no `{part}` in {told}");
     }
@@ -97,7 +97,7 @@ fn what_other_programs_write_is_read_and_the_rest_is_told() {
 
     std::fs::write(rig.home().join("page.ics"), "<!DOCTYPE html><html>Sign in</html>").unwrap();
     let (_, said, code) = run(&rig, "calendar import page.ics --name away --user mia");
-    assert!(code != 0 && said.contains("it is a web page"), "{said}");
+    assert!(code != 0 && said.contains("this is a web page"), "{said}");
 }
 
 /// A layer has two users, whose days begin at different times. Both have the same holiday.
@@ -128,13 +128,13 @@ fn when_everybody_is_off_it_is_told_who_stands_in() {
     for _ in 0..2 {
         let told = pd(&rig, import);
         for part in [
-            "1 event of holidays: mia\n",
-            "1 event of holidays: yui\n",
-            "everybody is absent in Days of Primary",
+            "1 event in holidays for mia\n",
+            "1 event in holidays for yui\n",
+            "everyone is on time off in Days of Primary",
         ] {
             assert!(told.contains(part), "no `{part}` in {told}");
         }
-        assert!(told.contains("stays on call all the same, as nobody else is left"), "{told}");
+        assert!(told.contains("stays on call because no one else is available"), "{told}");
     }
     assert_eq!(pd(&rig, "calendar list --columns name,users"), "holidays\tmia\nholidays\tyui\n");
 
@@ -146,9 +146,9 @@ fn when_everybody_is_off_it_is_told_who_stands_in() {
     let absent = &shown["schedule"]["final_schedule"]["absent_layers"];
     assert_eq!(absent[0]["end"], format!("{day}T15:00:00Z"), "her day ends first: {absent}");
     let chart = pd(&rig, &format!("schedule show primary --since {day} --days 1 --width 80"));
-    assert!(chart.contains("everybody is absent in Days from "), "{chart}");
+    assert!(chart.contains("everyone is on time off in Days from "), "{chart}");
     let (found, _, _) = run(&rig, "check");
-    assert!(found.contains("schedule Primary: all users of the layer Days are absent at once; "), "{found}");
+    assert!(found.contains("schedule Primary: everyone in layer Days is off at the same time; "), "{found}");
 }
 
 /// A text shorter than this line of code describes an endless event for every second.

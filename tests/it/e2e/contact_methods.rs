@@ -57,13 +57,13 @@ fn a_test_says_what_came_of_each_contact_method() {
     let code: String = title.chars().filter(char::is_ascii_digit).take(6).collect();
     let text = ntfy.published()[0]["message"].as_str().unwrap().to_owned();
     assert!(text.contains("/a/") && text.ends_with(&format!("pd user verify {code}")), "{title}: {text}");
-    assert!(rig.ok(&["user", "show", "me"]).contains("not confirmed by a code"));
+    assert!(rig.ok(&["user", "show", "me"]).contains("not verified (run `pd user test`"));
     assert!(findings(&rig, "contact_method_unverified")[0].contains("ntfy"));
     let wrong = if code == "000000" { "000001" } else { "000000" };
     let (_, error, exit) = said(&rig.pd(&["user", "verify", wrong]));
-    assert!(exit == Some(1) && error.contains("a test sends another one"), "{exit:?} {error}");
+    assert!(exit == Some(1) && error.contains("send a test page to get a new one"), "{exit:?} {error}");
     let confirmed = rig.ok(&["user", "verify", &code]);
-    assert!(confirmed.contains("confirmed ntfy oncall-x7"), "{confirmed}");
+    assert!(confirmed.contains("verified ntfy oncall-x7"), "{confirmed}");
     assert!(!findings(&rig, "contact_method_unverified")[0].contains("ntfy"));
 
     ntfy.fail_once(ntfy::Failure::PublishedAndReset);
@@ -74,11 +74,11 @@ fn a_test_says_what_came_of_each_contact_method() {
         "unconfirmed ntfy oncall-x7 (mine): ",
         "failed      sms ",
         "failed      phone ",
-        "failed      console ",
+        "failed      console: the server is not running in a terminal",
     ] {
         assert!(told.lines().any(|it| it.starts_with(line)), "{line}: {told}");
     }
-    assert!(told.contains("no balance") && told.contains("no provider for Phone is configured"), "{told}");
+    assert!(told.contains("no balance") && told.contains("no provider is configured for Phone"), "{told}");
     let text = mail.wait_for(1, SOON)[0].text();
     assert!(text.contains("Test message: pd can reach you here"), "{text}");
     // Again at once: the same results are new ones, and sent beside the first.
@@ -97,11 +97,12 @@ fn a_test_says_what_came_of_each_contact_method() {
     let (told, _, exit) = said(&rig.pd(&["user", "test", "bob"]));
     assert!(exit == Some(1) && told.starts_with("failed      email bob@example.com"), "{told}");
     assert!(findings(&rig, "contact_methods_fail")[0].contains("user bob"));
-    for _ in 0..4 {
-        rig.rest("POST", &format!("/users/{bob}/test_messages"), Some(&json!({})));
-    }
-    let often = rig.request("POST", &format!("/users/{bob}/test_messages"), Some(b"{}")).unwrap();
-    assert_eq!(often.status, 429, "{often}");
+    // Each server allows five tests, and one has been sent.
+    let send_test =
+        || rig.request("POST", &format!("/users/{bob}/test_messages"), Some(b"{}")).unwrap().status;
+    let statuses: Vec<_> = (0..5 * rig.server_count()).map(|_| send_test()).collect();
+    assert_eq!(statuses.iter().filter(|status| **status == 200).count(), statuses.len() - 1, "{statuses:?}");
+    assert_eq!(send_test(), 429);
 }
 
 #[test]
@@ -113,8 +114,11 @@ fn a_provider_that_needs_an_administrator_is_shown_and_an_incident() {
     assert!(status.contains(&format!("provider smtp://{} (email): ok", mail.address())), "{status}");
     let me = rig.rest("GET", "/users/me", None)["user"]["id"].as_str().unwrap().to_owned();
     add(&rig, &me, "sms_contact_method", "+49 170 1234567");
-    let shows = "provider pager (sms): exit code 78: no balance; run the program of this gateway by hand";
-    rig.wait_until("the status shows the problem", SOON, || rig.ok(&["status"]).contains(shows));
+    let shows = "provider pager (sms): exit code 78: no balance; run this gateway's program manually";
+    rig.wait_until("every server's status shows the problem", SOON, || {
+        (0..rig.server_count()).all(|_| rig.get("/status").to_string().contains("no balance"))
+    });
+    assert!(rig.ok(&["status"]).contains(shows));
     let doctor: Value = serde_json::from_slice(&rig.pd(&["doctor", "-o", "json"]).stdout).unwrap();
     let found = doctor["findings"].as_array().unwrap().iter().find(|it| it["what"] == "provider").unwrap();
     assert_eq!(found["state"], "fail", "it is the only one for text messages: {found}");

@@ -47,7 +47,7 @@ fn the_story_happens_on_a_server_that_is_gone_afterwards() {
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
     let told = lines.find(|line| line.contains("PD_CONFIG=")).unwrap();
     let config = told.split_once("PD_CONFIG=").unwrap().1.split(' ').next().unwrap().to_owned();
-    let last = lines.find(|line| line.contains("payments work again"));
+    let last = lines.find(|line| line.contains("postmortem draft is ready"));
     assert!(last.is_some(), "the story does not come to its end");
 
     let list =
@@ -61,28 +61,43 @@ fn the_story_happens_on_a_server_that_is_gone_afterwards() {
         })
         .collect();
     states.sort();
+    let minor = states.extract_if(.., |(title, ..)| title.starts_with("Search shard"));
+    assert_eq!(minor.filter(|(_, status, urgency, _)| status == "triggered" && urgency == "low").count(), 50);
     let state = |title: &str, status: &str, urgency: &str, service: &str| {
         (title.to_owned(), status.to_owned(), urgency.to_owned(), service.to_owned())
     };
     assert_eq!(
         states,
         [
-            state("31 % of payments are declined", "resolved", "high", "checkout"),
-            state("Certificate of shop.example.com ends in 2 days", "acknowledged", "high", "checkout"),
-            state("Database node does not answer", "acknowledged", "high", "database"),
-            state("Search index is 12 minutes behind", "triggered", "low", "search"),
+            state("31% of payments are being declined", "resolved", "high", "checkout"),
+            state("Database node is not responding (db-1)", "resolved", "high", "database"),
+            state(
+                "TLS certificate for shop.example.com expires in 2 days",
+                "acknowledged",
+                "high",
+                "checkout"
+            ),
             state("heartbeat nightly backup is missing", "triggered", "high", "database"),
         ]
     );
-    let storm = incidents.iter().find(|it| it["title"] == "Database node does not answer").unwrap();
-    assert_eq!(storm["alert_counts"]["all"], 12, "one incident of twelve alerts");
+
     let show =
         rig.command().args(["show", "deploy", "-o", "json"]).env("PD_CONFIG", &config).output().unwrap();
     let deploy: Value = serde_json::from_slice(&show.stdout).unwrap();
     assert_eq!(deploy["hold"]["type"], "suppressed", "{deploy}");
-    let log = rig.command().args(["log", "payments"]).env("PD_CONFIG", &config).output().unwrap();
-    let log = String::from_utf8_lossy(&log.stdout).into_owned();
-    assert!(log.contains("bob") && log.contains("rolling back"), "{log}");
+    let draft = rig.command().args(["postmortem", "payments"]).env("PD_CONFIG", &config).output().unwrap();
+    pd_kit::office::has(
+        &String::from_utf8_lossy(&draft.stdout),
+        &[
+            "**Lead:** ann",
+            "Bridge set by bob",
+            "carol joined as a responder",
+            "(12 alerts) merged into this incident by carol",
+            "We are rolling back",
+            "payments are recovering",
+            "**Resolution:** rolled back the 14:02 release",
+        ],
+    );
 
     let folders = demo_dirs(&rig);
     assert!(folders.len() == 1 && server_count(&folders[0]) == 1, "{folders:?}");
@@ -103,7 +118,7 @@ fn on_a_terminal_it_is_told_beside_the_list() {
     let mut screen = Screen::with_size(&demo(&rig, &["--speed", "20"]), 120, 40);
     screen.wait_for_text("you are ann");
     screen.wait_for_text("bob acknowledges the payments");
-    screen.wait_for_text("The story ends here");
+    screen.wait_for_text("End of the scenario");
     screen.type_keys("q");
     assert_eq!(screen.exit_code(), Some(0));
     assert!(demo_dirs(&rig).is_empty());
@@ -130,7 +145,7 @@ fn a_server_that_does_not_start_is_told_of_in_its_own_words() {
     let output = rig.shell(&script);
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("the demo's server ended") && said.contains("open files"), "{said}");
+    assert!(said.contains("the demo server exited") && said.contains("open files"), "{said}");
     assert!(demo_dirs(&rig).is_empty());
 }
 

@@ -25,7 +25,7 @@ fn a_server_that_is_well_is_said_to_be_and_nothing_secret() {
     {
         assert_eq!(state(&report, what).0, "ok", "{what}: {report}");
     }
-    assert_eq!(state(&report, "token").1, "of ann, owner");
+    assert_eq!(state(&report, "token").1, "belongs to ann (owner)");
     assert_eq!(state(&report, "reach").0, "ok", "{report}");
     assert_eq!(code, Some(0), "{report}");
     let context = rig.context();

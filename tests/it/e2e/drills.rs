@@ -53,7 +53,7 @@ fn assert_nothing_open(rig: &Rig) {
 
 #[test]
 fn a_slow_store_and_input_that_comes_twice() {
-    let rig = Rig::start();
+    let rig = Rig::start_alone("");
     // With the command line: it prints the report, and its exit code is the result.
     let report = rig.ok(&["drill", "run", "slow-store", "--by", "300ms", "--for", "3s"]);
     assert!(report.contains("drill slow-store on") && report.contains(": passed"), "{report}");
@@ -89,10 +89,13 @@ fn a_slow_store_and_input_that_comes_twice() {
 
 #[test]
 fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
-    let mut rig = Rig::start();
+    let mut rig = Rig::start_alone("");
     let refused = rig.pd(&["drill", "run", "node", "--for", "31s"]);
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(1) && said.contains("no other process could take over"), "{said}");
+    assert!(
+        refused.status.code() == Some(1) && said.contains("no other process is available to take over"),
+        "{said}"
+    );
     let refused = rig.pd(&["drill", "run", "datacenter"]);
     assert_eq!(refused.status.code(), Some(1));
 
@@ -104,7 +107,7 @@ fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
     // The announcement is in the incident's timeline before the drill begins.
     let number = node["incident_number"].as_u64().unwrap().to_string();
     let log = rig.ok(&["log", &number]);
-    for said in ["drill node on", "announced", "begins now", "ended as planned", "passed"] {
+    for said in ["drill node on", "announced", "fault injected: ", "ended as planned", "passed"] {
         assert!(log.contains(said), "{said}: {log}");
     }
 
@@ -138,7 +141,7 @@ fn clock_offset(rig: &Rig) -> i64 {
 
 #[test]
 fn a_provider_that_is_down_and_a_clock_that_is_wrong() {
-    let rig = Rig::start();
+    let rig = Rig::start_alone("");
     let id = start_drill(&rig, &json!({"kind": "provider", "seconds": 3}));
     let provider = wait_until_passed(&rig, &id);
     assert!(provider["does"].as_str().unwrap().contains("webhook"), "{provider:#}");

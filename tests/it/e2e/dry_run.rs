@@ -64,21 +64,21 @@ fn what_would_be_done_is_said_and_nothing_is() {
     would("note 1 again", "would add a note to #1 ");
     would(&format!("note 1 again --edit {note}"), "would edit a note on #1 ");
     would(&format!("note 1 --delete {note}"), "would delete a note on #1 ");
-    would("link 1 https://wiki.example.org", "would link https://wiki.example.org to #1 ");
-    would("update 1 'we look at it'", "would send a status update to the subscribers of #1 ");
+    would("link 1 https://wiki.example.org", "would add link https://wiki.example.org to #1 ");
+    would("update 1 'we look at it'", "would post a status update on #1 ");
     would("subscribe 1 --user bob", "would subscribe bob to #1 ");
     would("subscribe 1 --user bob --remove", "would unsubscribe bob from #1 ");
     would("responder add 1 --user bob", "would ask bob to help with #1 ");
     would("responder join 1", "would accept the responder request for #1 ");
     would("responder decline 1", "would decline the responder request for #1 ");
-    would("responder cancel 1", "would cancel every unanswered responder request ");
+    would("responder cancel 1", "would cancel all pending responder requests ");
     would(
         "override create primary --user bob --start 48h --for 1h",
         "would put bob on call in primary from ",
     );
     would(
         &format!("override delete primary {cover}"),
-        &format!("would delete the override {cover} of primary"),
+        &format!("would delete override {cover} from primary"),
     );
     would(
         "maintenance create move --service default --for 1h",
@@ -90,7 +90,7 @@ fn what_would_be_done_is_said_and_nothing_is() {
     would("heartbeat delete backup", "would delete the heartbeat backup");
     would("calendar import away.ics --name away --user bob", "would create the calendar away");
     would(&format!("calendar delete {calendar}"), "would delete the calendar holidays");
-    would("feed create --user bob", "would create a feed of the shifts of bob");
+    would("feed create --user bob", "would create a feed showing the shifts for bob");
     would(&format!("feed delete {feed}"), &format!("would delete the feed {feed}"));
     would("key create ci --read", "would create the token ci");
     would("rule add second --drop --first", "second\t");
@@ -99,7 +99,7 @@ fn what_would_be_done_is_said_and_nothing_is() {
     let (said, _, code) = run(&rig, "rule remove flood --dry-run");
     assert_eq!((said.as_str(), code), ("", 0), "no rule would be left");
     for (line, what) in [
-        ("merge 2 --into 77", "`77`"),
+        ("merge 2 --into 77", "incident 77 not found"),
         ("calendar delete P1A2B3C", "P1A2B3C"),
         ("feed delete P1A2B3C", "P1A2B3C"),
         ("maintenance end P1A2B3C", "P1A2B3C"),

@@ -74,7 +74,8 @@ fn an_alarm_is_readable_in_whatever_encoding_it_comes() {
         assert_eq!(alerts[0]["body"]["details"], json!({"Gerät": "Kühler"}), "{key}");
         assert_eq!(alerts[0]["severity"], "critical", "{key}");
         let log = rig.ok(&["log", key]);
-        let told = format!("its text was read as {assumed}; 'severity' \"Critical\" was taken as critical");
+        let told =
+            format!("the body was decoded as {assumed}; 'severity' \"Critical\" was treated as critical");
         assert!(log.replace('\n', " ").contains(&told), "{key}: {log}");
     }
     // An event without mistakes gets no remarks.
@@ -109,7 +110,7 @@ fn what_a_command_printed_is_an_alarm_whatever_it_is() {
             "verfügbar",
         ),
         ("wide", to_utf16("\u{feff}Datenträger voll\r\n", true), "Datenträger voll", ""),
-        ("none", Vec::new(), "An alarm from db1 without any output", ""),
+        ("none", Vec::new(), "Alert from db1 (no output)", ""),
         ("long", long.into_bytes(), "FAILED: backup", "no space left on device"),
         ("colour", b"\x1b[31mERROR\x1b[0m: disk full".to_vec(), "ERROR: disk full", ""),
     ] {
@@ -171,7 +172,7 @@ fn files_are_read_as_windows_saves_them_or_refused_with_the_cure() {
         assert!(planned.contains("Kühlung"), "{name}: {planned}");
     }
     let refused = rig.pd(&["apply", "-f", &file("latin.toml", &to_latin1(service)), "--dry-run"]);
-    let cure = "line 1 is not UTF-8, but probably windows-1252; convert it: iconv -f windows-1252 -t UTF-8 latin.toml";
+    let cure = "line 1 is not valid UTF-8 (probably windows-1252); convert the file with: iconv -f windows-1252 -t UTF-8 latin.toml";
     assert!(!refused.status.success() && output_text(&refused).contains(cure), "{}", output_text(&refused));
 
     let config = "# für alle\nnode = \"pd-1\"\n";

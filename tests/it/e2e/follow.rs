@@ -121,13 +121,13 @@ fn what_follows_goes_on_across_a_restart() {
     list.wait_for_lines("disk of before is full", 1);
     log.wait_for_lines("trigger_log_entry", 1);
     assert!(poll(SOON, || of_one.out().iter().any(|line| line.contains("\t#1\t"))), "{}", of_one.err());
-    watch.wait_for_error_text("watching; 1 open now");
+    watch.wait_for_error_text("watching for changes; 1 open incident");
 
     trigger(&rig, "one");
     list.wait_for_lines("disk of one is full", 1);
     log.wait_for_lines("trigger_log_entry", 2);
     watch.wait_for_lines("\topened\t#2\thigh\tdefault\tdisk of one is full\t", 1);
-    watch.wait_for_error_text("#2: the command failed: exit status: 3");
+    watch.wait_for_error_text("#2: command failed: exit status: 3");
     // The output of the hook goes to standard error, so standard output has only `pd`'s own lines.
     watch.wait_for_error_text("done");
     let told = std::fs::read_to_string(rig.home().join("told-2")).unwrap();
@@ -142,7 +142,7 @@ fn what_follows_goes_on_across_a_restart() {
     list.wait_for_lines("disk of two is full", 1);
     log.wait_for_lines("trigger_log_entry", 3);
     watch.wait_for_lines("\topened\t#3\t", 1);
-    watch.wait_for_error_text("online again after ");
+    watch.wait_for_error_text("reconnected after ");
 
     rig.ok(&["ack", "before", "two"]);
     assert_eq!(wait.exit_code(), Some(0), "{}", wait.err());
@@ -199,10 +199,10 @@ fn waiting_ends_with_the_time_or_at_once() {
 
 #[test]
 fn who_listens_does_not_keep_the_server_from_ending() {
-    let mut rig = Rig::start_with("[limits]\nrequests = 2\nstreams = 5\n");
+    let mut rig = Rig::start_alone("[limits]\nrequests = 2\nstreams = 5\n");
     let one = |_| {
         let running = RunningCommand::start(&rig, &["watch"]);
-        running.wait_for_error_text("watching; 0 open now");
+        running.wait_for_error_text("watching for changes; 0 open incidents");
         running
     };
     let listening: Vec<_> = (0..5).map(one).collect();
@@ -213,7 +213,7 @@ fn who_listens_does_not_keep_the_server_from_ending() {
     }
     let mut sixth = RunningCommand::start(&rig, &["watch"]);
     assert_eq!(sixth.exit_code(), Some(6));
-    sixth.wait_for_error_text("the limit of 5 connections to the stream is reached");
+    sixth.wait_for_error_text("stream connection limit (5) reached");
     rig.signal(Signal::TERM);
     assert!(
         rig.wait_for_exit(Duration::from_secs(15)).is_some_and(|status| status.success()),
@@ -234,9 +234,9 @@ fn what_is_watched_can_be_narrowed() {
     let database = RunningCommand::start(&rig, &["watch", "--service", "database", "-o", "jsonl"]);
     let all = RunningCommand::start(&rig, &["watch"]);
     let low = RunningCommand::start(&rig, &["list", "-w", "--urgency", "low", "-q"]);
-    all.wait_for_error_text("watching; 0 open now");
+    all.wait_for_error_text("watching for changes; 0 open incidents");
     // A command without output is connected once others that were started later are.
-    RunningCommand::start(&rig, &["watch"]).wait_for_error_text("watching; 0 open now");
+    RunningCommand::start(&rig, &["watch"]).wait_for_error_text("watching for changes; 0 open incidents");
     let first = trigger(&rig, "k");
     let id = first["id"].as_str().unwrap();
     all.wait_for_lines("\topened\t#1\t", 1);

@@ -32,7 +32,7 @@ fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
     let count = maximum.map_or(CONNECTIONS, |most| CONNECTIONS.min(most.saturating_sub(SPARE)));
     assert!(count >= 1_000, "the limit of open files is too low to try this: {maximum:?}");
 
-    let rig = Rig::start_with("[limits]\nclient_timeout = \"10m\"\n");
+    let rig = Rig::start_alone("[limits]\nclient_timeout = \"10m\"\n");
     // Creates threads and caches before the first measurement.
     for n in 0..50 {
         assert_eq!(rig.trigger(&format!("before-{n}")).status, 202);
@@ -79,7 +79,7 @@ fn read_stores(rig: &Rig) {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn an_idle_server_writes_nothing_and_hardly_runs() {
-    let rig = Rig::start();
+    let rig = Rig::start_alone("");
     assert_eq!(rig.trigger("one").status, 202);
     rig.wait_until_idle();
     std::thread::sleep(Duration::from_secs(5));

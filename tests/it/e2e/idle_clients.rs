@@ -44,6 +44,7 @@ fn connect_some(count: usize, world: &Fixture, says: &str) -> Vec<RawConnection>
 fn silence_keeps_no_event_out() {
     let mut world =
         Fixture::prepare("[limits]\nconnections = 50\nclient_timeout = \"10s\"\nwaiting = \"1MiB\"\n");
+    world.rig.ignore_topology();
     world.rig.up();
     let ann = world.create_user("ann-smith", &[ContactMethod::Webhook(0)]);
     world.set_levels(&[(&ann, 60.0)]);
@@ -99,7 +100,7 @@ fn files_are_kept_for_stores_and_pages() {
     std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
     world.rig.set_program(program.to_str().unwrap());
     world.rig.up();
-    let said = || world.rig.output().contains("accepting at most 40 connections, not 5000");
+    let said = || world.rig.output().contains("limiting connections to 40 instead of 5000");
     assert!(poll(SOON, said), "{}", world.rig.output());
     let ann = world.create_user("ann-smith", &[ContactMethod::Webhook(0)]);
     world.set_levels(&[(&ann, 60.0)]);

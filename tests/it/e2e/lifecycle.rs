@@ -24,7 +24,7 @@ fn send_partial(rig: &Rig, key: &str) -> (RawConnection, String) {
 
 #[test]
 fn sigterm_lets_what_was_begun_come_to_its_end() {
-    let mut rig = Rig::start();
+    let mut rig = Rig::start_alone("");
     let (mut raw, rest) = send_partial(&rig, "last");
     assert_eq!(rig.trigger("first").status, 202);
     rig.signal(Signal::TERM);
@@ -46,14 +46,16 @@ fn sigterm_lets_what_was_begun_come_to_its_end() {
 
 #[test]
 fn a_second_signal_ends_at_once() {
-    let mut rig = Rig::start();
+    let mut rig = Rig::start_alone("");
     let (_raw, _) = send_partial(&rig, "never");
+    // Connections are accepted in order, so after this the server has the partial request to wait for.
+    assert_eq!(rig.trigger("first").status, 202);
     rig.signal(Signal::TERM);
     rig.wait_until("it drains", SOON, || std::net::TcpStream::connect(&rig.context().address).is_err());
     // After the first signal, the server waits up to ten seconds for the body.
     rig.signal(Signal::INT);
     assert!(rig.wait_for_exit(SOON).is_some(), "it did not end");
-    rig.wait_until("it has not waited for the body", SOON, || rig.output().contains("ended at once"));
+    rig.wait_until("it has not waited for the body", SOON, || rig.output().contains("exiting immediately"));
 }
 
 #[test]
@@ -74,7 +76,7 @@ fn a_data_folder_is_used_by_one_process() {
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(1), "{said}");
     assert!(
-        said.contains(&rig.context().address) && said.contains("another process listens there"),
+        said.contains(&rig.context().address) && said.contains("another process is using that address"),
         "{said}"
     );
     assert_eq!(rig.trigger("unharmed").status, 202);
@@ -121,7 +123,7 @@ fn a_key_is_good_as_soon_as_it_is_known() {
 
 #[test]
 fn a_second_server_leaves_the_current_context() {
-    let mut rig = Rig::start();
+    let mut rig = Rig::start_alone("");
     assert!(rig.output().contains("pd trigger \"hello\"\n"), "{}", rig.output());
     assert_eq!(rig.term(), Some(0));
     let other = rig.home().join("other");

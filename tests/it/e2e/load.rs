@@ -60,7 +60,7 @@ fn send_load(rig: &Rig, connections: u32, body: &Arc<str>) -> Arc<ResponseCounts
 #[test]
 fn impatient_senders_get_clear_refusals_and_goodput_stays() {
     // There is room for some sixty events of this size, and four times as many senders.
-    let rig = Rig::start_with("[limits]\nwaiting = \"1MiB\"\n");
+    let rig = Rig::start_alone("[limits]\nwaiting = \"1MiB\"\n");
     let mut event = event(&rig.context().routing_key, "trigger", "same");
     event["payload"]["custom_details"] = json!({"text": "z".repeat(16 << 10)});
     let body: Arc<str> = event.to_string().into();

@@ -29,7 +29,7 @@ fn metric(rig: &Rig, name: &str) -> Option<u64> {
 
 #[test]
 fn readers_are_turned_away_before_a_quiet_sender_is() {
-    let rig = Rig::start_with("[limits]\nwaiting = \"1MiB\"\n");
+    let rig = Rig::start_alone("[limits]\nwaiting = \"1MiB\"\n");
     assert_eq!(rig.trigger("read").status, 202);
     rig.wait_until("it is an incident", LONG, || rig.list("/incidents", "incidents").len() == 1);
     let id = rig.list("/incidents", "incidents")[0]["id"].as_str().unwrap().to_owned();
@@ -93,7 +93,7 @@ const LARGE_EVENTS: usize = 14;
 
 #[test]
 fn what_nobody_waits_for_any_more_is_not_stored() {
-    let rig = Rig::start();
+    let rig = Rig::start_alone("");
     let id = slow_down_store(&rig);
     let (key, address) = (rig.context().routing_key.clone(), rig.context().address.clone());
     let body = |n: usize| {

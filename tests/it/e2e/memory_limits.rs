@@ -10,7 +10,11 @@ const CAP_KIB: u64 = 3_000_000;
 
 /// A server under this limit.
 fn limited_server() -> Rig {
-    let mut rig = Rig::prepare("");
+    limited_server_with("")
+}
+
+pub(super) fn limited_server_with(config: &str) -> Rig {
+    let mut rig = Rig::prepare(config);
     let script = rig.home().join("capped");
     let text = format!("#!/bin/bash\nulimit -v {CAP_KIB}\nexec '{}' \"$@\"\n", env!("CARGO_BIN_EXE_pd"));
     std::fs::write(&script, text).unwrap();
@@ -26,15 +30,15 @@ fn filters_and_templates_end_with_a_sentence() {
     let rig = Rig::start();
     let many = |text: &str, count: usize| text.repeat(count);
     let cases = [
-        ("--jq", r#""abc" * 1000000000"#.to_owned(), "it takes more than 1024 MiB of memory"),
-        ("--jq", "def f: 1 + f; f".to_owned(), "or recurses too deeply"),
-        ("--jq", format!("{}1{}", many("(", 30_000), many(")", 30_000)), "at most 20000 characters"),
+        ("--jq", r#""abc" * 1000000000"#.to_owned(), "exceeded the 1024 MiB memory limit"),
+        ("--jq", "def f: 1 + f; f".to_owned(), "or the recursion limit"),
+        ("--jq", format!("{}1{}", many("(", 30_000), many(")", 30_000)), "exceeds 20000 characters"),
         ("--jq", format!("{}1{}", many("(", 2_000), many(")", 2_000)), ""),
         (
             "--template",
             "{% set x = namespace(y='ab') %}{% for i in range(60) %}{% set x.y = x.y ~ x.y %}{% endfor %}"
                 .to_owned(),
-            "it takes more than 1024 MiB of memory",
+            "exceeded the 1024 MiB memory limit",
         ),
         ("--template", format!("{{{{ {}1 }}}}", many("-", 50_000)), ""),
     ];
@@ -46,7 +50,7 @@ fn filters_and_templates_end_with_a_sentence() {
         let start = &text[..text.len().min(60)];
         assert_eq!(code, Some(if expected.is_empty() { 0 } else { 2 }), "{option} {start}: {said}");
         // On a busy machine, the limit of time comes before that of memory.
-        let is_late = said.contains("it did not end within");
+        let is_late = said.contains("timed out after");
         assert!(is_late || said.contains(expected), "{option} {start}: {said}");
     }
     assert_eq!(rig.ok(&["service", "list", "--jq", "[.[] | select(.name == \"pd\")] | length"]), "1\n");
@@ -99,11 +103,14 @@ fn what_is_nested_deep_is_taken_and_shown() {
             rig.pd(&["show", &number]).status.success()
         });
         let shown = rig.ok(&["show", &number]);
-        for part in ["host: db1", "was kept as text"] {
+        for part in ["host: db1", "were stored as text"] {
             assert!(shown.contains(part), "{part}: {shown:.3000}");
         }
         let events = rig.get(&format!("/incidents/{n}/events"));
-        assert!(String::from_utf8_lossy(&events.body).contains("(nested too deep, as text) "), "{events}");
+        assert!(
+            String::from_utf8_lossy(&events.body).contains("(too deeply nested, stored as text) "),
+            "{events}"
+        );
         let json: Value = serde_json::from_str(&rig.ok(&["show", &number, "-o", "json"])).unwrap();
         assert_eq!(json["incident_number"], n);
     }

@@ -70,5 +70,5 @@ fn a_template_words_the_messages_of_a_channel() {
     std::fs::write(&file, "{{ titel }}").unwrap();
     rig.term();
     let refused = rig.try_up().unwrap_err();
-    assert!(refused.contains("`titel` is unknown"), "{refused}");
+    assert!(refused.contains("unknown variable `titel`"), "{refused}");
 }

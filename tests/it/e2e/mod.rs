@@ -29,6 +29,7 @@ mod message_preview;
 mod monitoring;
 mod names;
 mod oncall;
+mod oversized_requests;
 mod paging;
 mod privacy;
 mod raw;

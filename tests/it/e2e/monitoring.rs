@@ -87,7 +87,7 @@ fn maintenance_is_planned_and_ended_by_hand() {
     rig.wait_until("the incident is held", LONG, || rig.ok(&["list", "--held"]).contains("db1"));
     assert!(rig.ok(&["maintenance", "list"]).contains("upgrade"));
     rig.ok(&["maintenance", "end", &id]);
-    rig.wait_until("it pages now", LONG, || rig.ok(&["log", "1"]).contains("Level 1 pages"));
+    rig.wait_until("it pages now", LONG, || rig.ok(&["log", "1"]).contains("Level 1 paged"));
     assert!(rig.ok(&["maintenance", "list", "--all"]).contains("past"));
     let again = rig.pd(&["maintenance", "end", &id]);
     assert_eq!(again.status.code(), Some(1));
@@ -170,5 +170,7 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     rig.wait_until("the ping arrived", LONG, || status(&rig)["last_ping"]["exit_status"] == 4);
     assert!(!status(&rig)["due_at"].is_null());
     rig.ok(&["heartbeat", "delete", "job"]);
+    // Intake does not wait for the store, so a second server learns of the deletion with this read.
+    rig.ok(&["heartbeat", "list"]);
     assert_eq!(rig.request("POST", &format!("/heartbeat/{key}"), None).unwrap().status, 404);
 }

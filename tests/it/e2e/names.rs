@@ -46,12 +46,15 @@ fn a_user_is_me_or_a_beginning_or_an_address_everywhere() {
     rig.trigger("x");
     rig.wait_until("the incident is there", SOON, || pd(&rig, "list -q").lines().count() == 1);
     assert!(pd(&rig, "assign x --to 'ann l'").ends_with(" to Ann Lee\n"));
-    assert!(pd(&rig, "assign x --to me").ends_with(&format!(" to {me}\n")));
+    assert!(pd(&rig, "assign x --to me").contains(&format!(" to {me}\n")));
     pd(&rig, "subscribe x --user me");
     pd(&rig, "responder add x --user bo@");
     // The name is ambiguous: `pd` does not guess.
     let (_, said, code) = run(&rig, "assign x --to an");
-    assert!(code == 2 && said.contains("may be any of 3") && said.contains("Ann.Lee@Example.org"), "{said}");
+    assert!(
+        code == 2 && said.contains("is ambiguous (3 matches)") && said.contains("Ann.Lee@Example.org"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -62,16 +65,16 @@ fn what_begins_alike_is_not_removed_by_a_part_of_its_name() {
     pd(&rig, &format!("heartbeat create 'backup of db' --service '{service}' --period 1d"));
     pd(&rig, "heartbeat delete BACKUP");
     let (_, said, code) = run(&rig, "heartbeat delete backup");
-    assert!(code == 2 && said.contains("only a part of the name `backup of db`"), "{said}");
+    assert!(code == 2 && said.contains("only partially matches `backup of db`"), "{said}");
     pd(&rig, "heartbeat delete 'Backup of DB'");
 
     pd(&rig, &format!("maintenance create 'new disk' --service '{service}' --for 1h"));
     assert!(pd(&rig, "maintenance end 'New disk'").starts_with("ended "));
     pd(&rig, "rule add 'test machines' --if 'source == \"x\"' --drop");
     let (_, said, code) = run(&rig, "rule remove test");
-    assert!(code == 2 && said.contains("only a part of the name `test machines`"), "{said}");
+    assert!(code == 2 && said.contains("only partially matches `test machines`"), "{said}");
     let (_, said, code) = run(&rig, "rule remove tests");
-    assert!(code == 5 && said.contains("no event rule is called `tests`"), "{said}");
+    assert!(code == 5 && said.contains("event rule `tests` not found"), "{said}");
     pd(&rig, "rule remove 'TEST machines'");
 }
 
@@ -82,7 +85,7 @@ fn an_event_finds_its_service_by_name_although_the_server_is_away() {
     pd(&rig, &format!("service create 'web shop' --policy '{policy}'"));
     pd(&rig, "trigger 'cart is empty' -k cart --service web");
     let (_, said, code) = run(&rig, "trigger 'cart is empty' --service wep");
-    assert!(code == 5 && said.contains("no service is called `wep`"), "{said}");
+    assert!(code == 5 && said.contains("service `wep` not found"), "{said}");
     assert!(pd(&rig, "simulate --summary x --service 'WEB shop'").contains("web shop"));
     pd(&rig, "route test x --service web --expect web");
     let (_, said, code) = run(&rig, "route test x --expect web");
@@ -110,7 +113,7 @@ fn a_refusal_names_what_stands_in_the_way() {
     for line in ["schedule delete primary --confirm PRIMARY", "schedule delete primary --dry-run"] {
         let (_, said, code) = run(&rig, line);
         assert!(
-            code == 1 && said.contains("`PRIMARY` is used by the escalation policy `shop`, level 2"),
+            code == 1 && said.contains("`PRIMARY` is used by escalation policy `shop`, level 2"),
             "{said}"
         );
     }

@@ -46,12 +46,12 @@ fn schedules_are_shown_and_overridden() {
     assert_contains(
         &pd(&rig, "schedule show Primary --since 2026-01-05 --days 2 --width 60"),
         &[
-            "Primary, 79.2 % covered, times in Europe/Berlin",
+            "Primary, 79.2% covered, times in Europe/Berlin",
             "Overrides",
             "Final",
             "!nobody!!",
             "│ann──",
-            "nobody from Mon 05 Jan 00:00 to Mon 05 Jan 10:00",
+            "nobody on call from Mon 5 Jan 00:00 to Mon 5 Jan 10:00",
         ],
     );
 
@@ -60,15 +60,18 @@ fn schedules_are_shown_and_overridden() {
     let id = created["id"].as_str().unwrap();
     assert_contains(&pd(&rig, "override list primary"), &["bob\t", id]);
     assert_contains(&pd(&rig, "schedule show primary --days 2"), &["overrides\t", "\tbob\n"]);
-    assert_contains(&pd(&rig, &format!("override delete primary {id}")), &["the override ends now"]);
+    assert_contains(&pd(&rig, &format!("override delete primary {id}")), &["ended the override"]);
     let later =
         "override create primary --user ann@example.org --start 2099-01-01T10:00 --end 2099-01-01T11:00 -q";
     let later = pd(&rig, later);
     assert_contains(
         &pd(&rig, "undo --show"),
-        &["create override ", "ann in Primary from ", "can be undone until"],
+        &["you created an override for ann in Primary from ", "can be undone until"],
     );
-    assert_contains(&pd(&rig, &format!("override delete primary {}", later.trim())), &["is deleted"]);
+    assert_contains(
+        &pd(&rig, &format!("override delete primary {}", later.trim())),
+        &["deleted the override"],
+    );
     assert_contains(&pd(&rig, "undo"), &["restored the override: ann in Primary from "]);
     let listed = "override list primary --since 2099-01-01 --until 2099-02-01";
     assert_contains(&pd(&rig, listed), &["ann\t2099-01-01T09:00:00Z\t2099-01-01T10:00:00Z", later.trim()]);
@@ -111,11 +114,11 @@ fn whoever_is_on_call_is_named_and_paged() {
     rig.wait_until("the story of the page", Duration::from_secs(60), || {
         let output = rig.pd(&["show", "disk"]);
         let told = String::from_utf8_lossy(&output.stdout).into_owned();
-        told.contains("Level 1 pages bob") && told.contains("bob is on call by schedule Primary, an override")
+        told.contains("Level 1 paged bob") && told.contains("bob was on call for Primary (override)")
     });
 
     let url = pd(&rig, "feed create --user ann@example.org");
     assert!(url.contains("/ical/") && url.trim().ends_with(".ics"), "{url}");
     let id = pd(&rig, "feed list -q");
-    assert_contains(&pd(&rig, &format!("feed delete {}", id.trim())), &["the feed is deleted"]);
+    assert_contains(&pd(&rig, &format!("feed delete {}", id.trim())), &["deleted the feed"]);
 }

@@ -52,10 +52,10 @@ fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
     world.wait_for_log(
         "1",
         &[
-            "Triggered by the integration",
-            "Level 1 pages ann-smith, because the incident was triggered",
+            "Triggered by integration",
+            "Level 1 paged ann-smith because the incident was triggered",
             "Notified ann-smith by webhook",
-            "Level 2 pages bob, because nobody of level 1 acknowledged in time",
+            "Level 2 paged bob because nobody at level 1 acknowledged in time",
             "Notified bob by email",
         ],
     );
@@ -116,11 +116,11 @@ fn a_level_that_reaches_nobody_is_left_at_once() {
         "1",
         &[
             "Level 1 reached nobody: no contact method is set up for this urgency",
-            "Level 2 pages ann-smith, because level 1 reached nobody",
+            "Level 2 paged ann-smith because level 1 reached nobody",
             "Could not notify ann-smith by email",
             "no such mailbox",
-            "Level 2 reached nobody: every message failed",
-            "Level 3 pages bob, because level 2 reached nobody",
+            "Level 2 reached nobody: all notifications failed",
+            "Level 3 paged bob because level 2 reached nobody",
             "Notified bob by webhook",
         ],
     );
@@ -138,7 +138,10 @@ fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() 
     world.webhook.wait_for(1, SOON);
     world.wait_for_log(
         "1",
-        &["Delivery to ann-smith by email is unconfirmed; not sent again", "Notified ann-smith by webhook"],
+        &[
+            "Delivery to ann-smith by email is unconfirmed and will not be retried",
+            "Notified ann-smith by webhook",
+        ],
     );
     // She was reached, so nobody else is paged; and the mail server gets nothing again once it works.
     world.mail.accept_all();
@@ -158,8 +161,8 @@ fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() 
         "2",
         &[
             "Delivery to bob by email is unconfirmed",
-            "Level 1 reached nobody: every message failed, was postponed, or is unconfirmed",
-            "Level 2 pages ann-smith, because level 1 reached nobody",
+            "Level 1 reached nobody: all notifications failed, were deferred, or are unconfirmed",
+            "Level 2 paged ann-smith because level 1 reached nobody",
         ],
     );
     assert!(world.mail.counts().values().all(|count| *count == 1), "{:?}", world.mail.counts());
@@ -183,10 +186,8 @@ fn a_mail_that_is_put_off_holds_up_nobody() {
     world.trigger("db2");
     let hook = &world.webhook.wait_for(2, SOON)[1];
     assert_eq!(hook.json()["event"]["data"]["assignees"][0]["summary"], "eve");
-    world.wait_for_log(
-        "2",
-        &["Level 1 reached nobody: ", "Level 2 pages eve, because level 1 reached nobody"],
-    );
+    world
+        .wait_for_log("2", &["Level 1 reached nobody: ", "Level 2 paged eve because level 1 reached nobody"]);
     assert_eq!(world.mail_recipients(), Vec::<String>::new());
 }
 
@@ -200,11 +201,11 @@ fn a_relay_that_refuses_us_is_found_by_doctor_and_opens_an_incident_that_says_wh
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
     let (_, well) = ran(&["doctor"]);
-    assert!(well.contains("1 of 1 relays accept the server"), "{well}");
+    assert!(well.contains("1 of 1 relays accept email from the server"), "{well}");
 
     world.mail.restrict(RelayKind::Postfix, Restriction::Relaying);
     world.trigger("db1");
-    let cure = "have the relay accept mail from this machine";
+    let cure = "allow this host to send through the relay";
     let mut told = String::new();
     pd_kit::rig::poll(SOON, || {
         told = world.rig.ok(&["list", "-o", "json"]);
@@ -242,7 +243,7 @@ fn escalation_goes_on_after_restarts() {
     world.rig.advance_clock(LONG_DELAY);
     world.rig.up();
     world.mail.wait_for(3, SOON);
-    world.wait_for_log("1", &["Level 3 pages eve, because nobody of level 2 acknowledged in time"]);
+    world.wait_for_log("1", &["Level 3 paged eve because nobody at level 2 acknowledged in time"]);
     assert_eq!(
         world.mail_recipients(),
         ["ann-smith", "bob", "eve"].map(|name| format!("{name}@example.com"))
@@ -270,7 +271,7 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
     assert!(page.header("content-type").starts_with("text/html"), "{}", page.header("content-type"));
     let html = String::from_utf8(page.body.clone()).unwrap();
     assert!(!html.contains("<script>alert") && html.contains("alert(1)"), "{html}");
-    assert!(html.contains("Level 1 pages ann-smith"), "{html}");
+    assert!(html.contains("Level 1 paged ann-smith"), "{html}");
     // The signature permits access to this incident's page only.
     let (bare, signature) = path.split_once("?s=").unwrap();
     assert_eq!(bare, "/i/1");

@@ -30,7 +30,7 @@ fn a_responder_triggers_by_the_name_of_a_service_and_finds_no_key() {
         pd(&rig, "list -q").lines().count() == 2
     });
     let (said, done) = run(&rig, &observer, "trigger disk-full --service default --no-spool");
-    assert!(!done && said.contains("may only read") && said.contains("--routing-key"), "{said}");
+    assert!(!done && said.contains("can only read") && said.contains("--routing-key"), "{said}");
 
     for line in [
         "service show default",

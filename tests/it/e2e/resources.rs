@@ -36,7 +36,7 @@ fn services_are_made_switched_and_deleted() {
     let key = key.trim();
     assert_eq!(key.len(), 32, "{key}");
     let shown = pd(&rig, "service show 'web s'");
-    for part in ["web shop", "active, escalation policy", "incidents are resolved after 4h", key] {
+    for part in ["web shop", "active, escalation policy", "incidents auto-resolve after 4h", key] {
         assert!(shown.contains(part), "no {part} in {shown}");
     }
     assert!(pd(&rig, &format!("trigger 'cart is empty' -k cart --routing-key {key}")).contains("cart"));
@@ -51,14 +51,14 @@ fn services_are_made_switched_and_deleted() {
     let (_, said, code) = run(&rig, "service delete web");
     assert!(code == 2 && said.contains("--confirm 'web shop'"), "{code} {said}");
     let (_, said, code) = run(&rig, "service delete web --confirm web");
-    assert!(code == 2 && said.contains("is not the name"), "{code} {said}");
+    assert!(code == 2 && said.contains("does not match the name"), "{code} {said}");
     let (out, said, _) = run(&rig, "service delete web --dry-run");
-    assert_eq!(out, "would delete the service web shop\n");
-    assert!(said.starts_with("deleting web shop resolves 1 open incident: #"), "{said}");
+    assert_eq!(out, "would delete service web shop\n");
+    assert!(said.starts_with("deleting web shop will resolve 1 open incident: #"), "{said}");
     assert!(said.ends_with(" cart is empty\n"), "{said}");
-    assert_eq!(pd(&rig, "service delete web --confirm 'web shop'"), "deleted the service web shop\n");
+    assert_eq!(pd(&rig, "service delete web --confirm 'web shop'"), "deleted service web shop\n");
     let (_, said, code) = run(&rig, "service show web");
-    assert!(code == 5 && said.contains("`pd service list` shows them all"), "{code} {said}");
+    assert!(code == 5 && said.contains("run `pd service list` to see what is available"), "{code} {said}");
 }
 
 #[test]
@@ -73,9 +73,12 @@ fn people_and_policies_are_shown() {
     rig.request("PUT", &format!("/teams/{team}/users/{bob}"), Some(br#"{"role":"manager"}"#)).unwrap();
     assert!(pd(&rig, "user list bob -o wide").starts_with("bob\tbob@example.org\t"));
     let shown = pd(&rig, "user show bob@");
-    for part in
-        ["bob <bob@example.org>", "times in UTC", "email bob@example.org", "high urgency, at once: email"]
-    {
+    for part in [
+        "bob <bob@example.org>",
+        "time zone UTC",
+        "email bob@example.org",
+        "high urgency, immediately: email",
+    ] {
         assert!(shown.contains(part), "no {part} in {shown}");
     }
     assert!(pd(&rig, "team show plat").contains("bob, manager"));
@@ -104,8 +107,8 @@ fn tokens_are_made_and_taken_back() {
     assert_eq!(with_it(&["key", "create", "other"]), Some(4), "it may only look");
     assert!(pd(&rig, "key list --columns label,scope --filter label=dash").contains("dashboard\tread"));
     let (_, said, code) = run(&rig, "key delete dash");
-    assert!(code == 2 && said.contains("--confirm 'dashboard'"), "{code} {said}");
-    assert_eq!(pd(&rig, "key delete dash --confirm dashboard"), "deleted the API token dashboard\n");
+    assert!(code == 2 && said.contains("--confirm dashboard"), "{code} {said}");
+    assert_eq!(pd(&rig, "key delete dash --confirm dashboard"), "deleted API token dashboard\n");
     assert_eq!(with_it(&["list"]), Some(4));
 }
 
@@ -130,5 +133,5 @@ fn who_has_nothing_to_undo_is_told_what_can_be() {
     let rig = Rig::start();
     let (_, said, code) = run(&rig, "undo --show");
     assert!(code == 5 && said.contains("there is nothing to undo"), "{code} {said}");
-    assert!(said.contains("hint: what you did can be undone for 10 minutes"), "{said}");
+    assert!(said.contains("hint: you can undo an action for 10 minutes"), "{said}");
 }

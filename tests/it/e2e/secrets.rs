@@ -50,6 +50,7 @@ fn page_path(rig: &Rig) -> String {
 #[test]
 fn files_are_for_their_owner_only_whatever_the_umask() {
     let mut rig = Rig::prepare("");
+    rig.ignore_topology();
     rig.stand(Host {
         address: IpAddr::V4(Ipv4Addr::LOCALHOST),
         command: Box::new(|pd| {
@@ -147,7 +148,7 @@ fn the_log_holds_nothing_that_opens_something() {
         ("a webhook's secret", "sEcReTtHaTsIgNs".to_owned()),
         ("the key file", key_file.trim().to_owned()),
     ];
-    rig.wait_until("requests are logged", SOON, || rig.output().matches("answered").count() > 10);
+    rig.wait_until("requests are logged", SOON, || rig.output().matches("request completed").count() > 10);
     let log = rig.output();
     for (what, secret) in secrets {
         assert!(secret.len() >= 15, "{what}: `{secret}`");
@@ -214,7 +215,7 @@ fn links_end_when_they_are_revoked_and_a_new_key_opens_what_the_old_one_sealed()
 
 #[test]
 fn a_restore_says_which_tokens_it_brings_back_and_ends_them_if_asked() {
-    let mut rig = Rig::start();
+    let mut rig = Rig::start_alone("");
     let token = |label: &str| {
         let made = rig.rest("POST", "/tokens", Some(&json!({"token": {"label": label}})));
         made["token"]["token"].as_str().unwrap().to_owned()

@@ -28,8 +28,15 @@ fn a_critical_event_after_a_warning_pages_by_the_rules_for_high_urgency() {
     let told = world.webhook.wait_for(1, SOON)[0].json();
     assert_eq!(told["event"]["data"]["urgency"], "high");
     let mail = world.mail.wait_for(2, SOON)[1].text();
-    assert!(mail.contains("its urgency was raised"), "{mail}");
-    world.wait_for_log("1", &["Urgency raised to high: an event from", "Notified ann-smith by webhook"]);
+    assert!(mail.contains("a more severe event raised the urgency"), "{mail}");
+    world.wait_for_log(
+        "1",
+        &[
+            "Urgency raised to high: integration ",
+            "sent an event with a higher severity",
+            "Notified ann-smith by webhook",
+        ],
+    );
     let shown: Value = serde_json::from_str(&world.rig.ok(&["show", "1", "-o", "json"])).unwrap();
     assert_eq!((&shown["urgency"], &shown["alerts"][0]["severity"]), (&json!("high"), &json!("critical")));
 

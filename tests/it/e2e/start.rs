@@ -21,7 +21,7 @@ fn post(address: &str, routing_key: &str, dedup_key: &str) -> Option<u16> {
 
 #[test]
 fn events_are_accepted_during_the_start_and_all_else_waits() {
-    let mut rig = Rig::start();
+    let mut rig = Rig::start_alone("");
     rig.keep_address();
     rig.term();
     // The start reads this file, and stands still until somebody writes to it.
@@ -80,7 +80,7 @@ fn change_keys(rig: &Rig, service: &str) {
 
 #[test]
 fn the_keys_alone_are_those_of_the_whole_state() {
-    let mut rig = Rig::start();
+    let mut rig = Rig::start_alone("");
     change_keys(&rig, "first");
     rig.term();
     assert!(!compare_keys(&rig));

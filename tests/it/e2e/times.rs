@@ -79,15 +79,15 @@ fn a_maintenance_window_begins_when_it_was_said() {
 fn what_cannot_be_a_time_is_told_with_a_way_out() {
     let rig = Rig::start();
     for (line, said) in [
-        ("pd list --since 01/02/2026", "`01/02/2026` can be two days"),
-        ("pd list --since 01/02/2026", "write 2026-02-01 or 2026-01-02"),
-        ("pd oncall --at '2027-03-28 2:30'", "on 2027-03-28 the clocks go from 02:00 to 03:00"),
+        ("pd list --since 01/02/2026", "`01/02/2026` is an ambiguous date"),
+        ("pd list --since 01/02/2026", "use 2026-02-01 or 2026-01-02"),
+        ("pd oncall --at '2027-03-28 2:30'", "on 2027-03-28 the clocks jump from 02:00 to 03:00"),
         ("pd snooze 1 --until 'yesterday 8:00'", " 08:00 Europe/Berlin is in the past"),
-        ("pd audit --since soon", "`soon` is not a time"),
+        ("pd audit --since soon", "invalid time `soon`"),
         ("pd simulate --summary x --at '22:00 CET'", "Europe/Berlin"),
-        ("pd maintenance create --service default --for 90", "90m are minutes"),
-        ("pd list --since 9:00 --zone Europe/Berln", "there is no time zone `Europe/Berln`"),
-        ("TZ=Europe/Berln pd list --since 9:00", "TZ is `Europe/Berln`, which is no time zone"),
+        ("pd maintenance create --service default --for 90", "use 90m for minutes"),
+        ("pd list --since 9:00 --zone Europe/Berln", "unknown time zone `Europe/Berln`"),
+        ("TZ=Europe/Berln pd list --since 9:00", "unknown time zone `Europe/Berln` in TZ"),
     ] {
         let output = rig.shell(&format!("export TZ=Europe/Berlin; {line}"));
         let error = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -108,7 +108,7 @@ fn a_certificate_is_read_again_when_asked() {
     let mut words = String::new();
     let told = poll(SOON, || {
         words = status(Some("cert.pem")).1;
-        words.contains("self-signed one of an authority")
+        words.contains("self-signed CA certificate cannot be used")
     });
     assert!(told && words.contains("CA:FALSE` and `-addext subjectAltName=IP:127.0.0.1`"), "{words}");
     let second = write_certificate(rig.home());
@@ -118,8 +118,8 @@ fn a_certificate_is_read_again_when_asked() {
     // An invalid certificate is refused with the reason, and the present one stays in use.
     std::fs::write(rig.home().join("cert.pem"), "no certificate").unwrap();
     reload();
-    assert!(poll(SOON, || heard().contains("certificate not reloaded")), "{}", heard());
-    assert!(heard().contains("is not PEM with certificates"), "{}", heard());
+    assert!(poll(SOON, || heard().contains("cannot reload the certificate")), "{}", heard());
+    assert!(heard().contains("cannot read certificates from PEM file"), "{}", heard());
     assert!(accepts_certificate(url, &second));
     // The port does not accept plain HTTP.
     let mut plain = super::raw::RawConnection::open(url.strip_prefix("https://").unwrap());

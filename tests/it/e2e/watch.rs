@@ -93,7 +93,7 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
     switch.read_only();
     assert_eq!(world.rig.trigger("waits").status, 202);
     let mails = world.mail.wait_for(1, TIMEOUT);
-    assert!(mails[0].to == ["ops@example.com"] && mails[0].subject().contains("pd is blind"), "{mails:?}");
+    assert!(mails[0].to == ["ops@example.com"] && mails[0].subject().contains(" cannot page"), "{mails:?}");
     assert!(mails[0].raw.replace("=\r\n", "").contains("random delay"), "{mails:?}");
     let told = world.hook.wait_for(1, TIMEOUT)[0].json();
     assert!(told["event"] == "pd.blind" && text(&told["text"]).contains("read-only"), "{told}");
@@ -116,7 +116,7 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
         world.own_incidents(late).iter().all(|(_, open)| !open)
     });
     assert!(
-        world.own_incidents(late)[0].0.contains("the stage incidents is"),
+        world.own_incidents(late)[0].0.contains("the incidents stage is"),
         "{:?}",
         world.own_incidents(late)
     );
@@ -139,7 +139,7 @@ fn a_provider_that_does_not_answer_is_an_incident_until_it_does() {
     let opened = || world.own_incidents(key).iter().any(|(_, open)| *open);
     world.rig.wait_until("the incident opens", TIMEOUT, opened);
     assert!(
-        world.own_incidents(key)[0].0.contains("e-mail does not get through"),
+        world.own_incidents(key)[0].0.contains("email delivery is failing"),
         "{:?}",
         world.own_incidents(key)
     );
@@ -148,4 +148,26 @@ fn a_provider_that_does_not_answer_is_an_incident_until_it_does() {
     world.rig.wait_until("it is resolved", TIMEOUT, || !opened());
     assert_eq!(world.own_incidents(key).len(), 1, "it flapped: {:?}", world.own_incidents(key));
     assert_eq!(world.rig.term(), Some(0));
+}
+
+#[test]
+fn the_heartbeat_stops_while_the_only_channel_is_failing() {
+    let mut world = Fixture::prepare(|hook| format!("provider_failures = 3\ncontact_webhook = \"{hook}\"\n"));
+    world.rig.up();
+    world.add_email();
+    world.mail.set_behaviour(smtp::Phase::Ehlo, smtp::Behaviour::Answer("421 4.3.2 shutting down"));
+    for n in 0..3 {
+        assert_eq!(world.rig.trigger(&format!("unheard-{n}")).status, 202);
+    }
+    let reason = "every notification channel is failing (email)";
+    world.rig.wait_until("the heartbeat is withheld", TIMEOUT, || {
+        world.rig.get("/status").to_string().contains(&format!("withheld: {reason}"))
+    });
+    assert_eq!(world.rig.get("/health").status, 503);
+    assert_eq!(world.rig.get("/health?check=intake").status, 200);
+    assert!(text(&world.hook.wait_for(1, TIMEOUT)[0].json()["text"]).contains(reason));
+
+    let heartbeats = world.beats.requests().len();
+    world.mail.accept_all();
+    world.beats.wait_for(heartbeats + 1, TIMEOUT);
 }

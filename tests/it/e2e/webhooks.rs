@@ -101,6 +101,7 @@ fn a_receiver_that_refuses_everything_is_disabled_until_somebody_enables_it() {
     assert!(poll(SOON, || rig.ok(&["webhook", "list"]).contains("failed")), "{}", rig.output());
     receiver.reply_with(Reply::Normal);
     rig.trigger("d");
+    rig.wait_until("its incident opens", SOON, || rig.list("/incidents", "incidents").len() >= 4);
     rig.ok(&["webhook", "enable", "gone"]);
     rig.trigger("e");
     let got = receiver.wait_for(4, SOON);

@@ -104,5 +104,5 @@ fn an_agent_reads_marked_texts_and_cannot_acknowledge() {
             "{path}: {answer}"
         );
     }
-    has(&run(&rig, &format!("{as_agent} ! pd ack 1")), &["needs a person"]);
+    has(&run(&rig, &format!("{as_agent} ! pd ack 1")), &["agent tokens cannot perform this action"]);
 }

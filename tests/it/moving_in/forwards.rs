@@ -34,7 +34,7 @@ fn what_happens_here_happens_in_pagerduty_and_opsgenie() {
     assert!(!file.contains(&genie));
     has(
         &ends(&rig, 1, "sed s,/v2/alerts,/mine, all.toml | pd apply -f -"),
-        &["give it again with a new URL"],
+        &["must be provided again when the URL changes"],
     );
 }
 
@@ -81,7 +81,7 @@ fn events_that_always_fail_hold_up_only_their_own_keys() {
     resolve("good");
     let forward = wait_for(&rig, "sent", 2);
     assert_eq!(forward["waiting"], 10);
-    has(forward["problem"].as_str().unwrap(), &["events wait", "500"]);
+    has(forward["problem"].as_str().unwrap(), &["events are queued", "500"]);
     let overtakes = |body: Value| body["dedup_key"] == "poison-0" && body["event_action"] == "resolve";
     assert!(!receiver.requests().iter().any(|request| overtakes(request.json())));
     receiver.reply_with(Reply::Normal);

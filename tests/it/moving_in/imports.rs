@@ -10,7 +10,7 @@ use super::{LIMIT, ends, has, incident, run, start};
 
 const SIZE: Size = Size { users: 105, schedules: 4, services: 3 };
 const PARTLY: i32 = 7;
-const PROVED: &str = "the same in 4 of 4 schedules";
+const PROVED: &str = "match in 4 of 4 schedules";
 
 fn import(kind: &str, source: &Source, more: &str) -> String {
     format!("echo secret | pd import {kind} --from {} --from-token-file - {more}", source.url)
@@ -46,15 +46,15 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
     );
     let command = import("opsgenie", &source, "--keys keys");
     let routing = [
-        "routing is the same for 1 of the latest 2 alerts",
-        "1 alert of `api 1`, such as `db-1`: user3@example.org there, policy `Not routed` with high urgency here",
+        "routing matches for 1 of the last 2 alerts",
+        "1 alert from `api 1`, such as `db-1`: user3@example.org in the source, policy `Not routed` with high urgency in pd",
     ];
     let planned = ends(&rig, PARTLY, &format!("{command} --dry-run"));
     has(&planned, &routing);
     has(&planned, &[PROVED]);
-    assert!(!planned.contains("does not understand"), "{planned}");
+    assert!(!planned.contains("unsupported field"), "{planned}");
     assert_eq!(rig.list("/users", "users").len(), 1);
-    has(&ends(&rig, PARTLY, &command), &[PROVED, "Opsgenie's app", "END after", "`team 1 / pattern`"]);
+    has(&ends(&rig, PARTLY, &command), &[PROVED, "Opsgenie mobile app", "END after", "`team 1 / pattern`"]);
     has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
     let levels = json!([
         {"delay": "5m", "targets": [{"schedule": "schedule 0"}, {"schedule": "schedule 0 / 2"}]},
@@ -114,7 +114,7 @@ fn a_key_that_the_source_refuses_is_named() {
         (format!("echo wrong | {command} --from-token-file -"), "in --from-token-file"),
     ] {
         let said = ends(&rig, 4, &script);
-        has(&said, &["did not accept the source's API key", place]);
+        has(&said, &["rejected the API key", place]);
         assert!(!said.contains("PD_TOKEN"), "{said}");
     }
 }
@@ -125,7 +125,7 @@ fn an_interrupted_import_asks_for_nothing_twice() {
     source.traffic.lock().unwrap().breaks_after = Some(150);
     has(
         &run(&rig, &format!("! {}", import("opsgenie", &source, "--retry 5s"))),
-        &["goes on where this one was"],
+        &["run the same command again to resume the import"],
     );
     assert_eq!(rig.list("/users", "users").len(), 1);
     source.traffic.lock().unwrap().breaks_after = None;
@@ -143,10 +143,10 @@ fn an_interrupted_import_from_pagerduty_goes_on() {
     source.traffic.lock().unwrap().breaks_after = Some(12);
     has(
         &run(&rig, &format!("! {}", import("pagerduty", &source, "--retry 5s"))),
-        &["goes on where this one was"],
+        &["run the same command again to resume the import"],
     );
     source.traffic.lock().unwrap().breaks_after = None;
-    has(&run(&rig, &import("pagerduty", &source, "")), &["12 responses", "the same in 7 of 7 schedules"]);
+    has(&run(&rig, &import("pagerduty", &source, "")), &["12 responses", "match in 7 of 7 schedules"]);
     let answered = source.traffic.lock().unwrap().answered.clone();
     assert_eq!(BTreeSet::from_iter(&answered).len(), answered.len());
 }
@@ -165,7 +165,11 @@ fn the_proof_finds_what_was_changed_in_the_files_or_here() {
     );
     has(
         &ends(&rig, PARTLY, &finish),
-        &["2 of 4", "exists only here", "user8@example.org there, user99@example.org here; NO CAUSE"],
+        &[
+            "2 of 4",
+            "exists only in pd",
+            "user8@example.org in the source, user99@example.org in pd; CAUSE UNKNOWN",
+        ],
     );
 }
 
@@ -208,15 +212,15 @@ fn grafana_oncall_s_senders_change_only_the_host() {
         &ends(&rig, PARTLY, &command),
         &[
             PROVED,
-            "the same for 2 of the latest 2 alerts",
-            "only e-mail pages",
-            "give these schedules layers: `schedule 3`\n",
+            "routing matches for 2 of the last 2 alerts",
+            "paged only by email",
+            "add layers to these schedules): `schedule 3`\n",
         ],
     );
     has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
     has(
         &run(&rig, "pd user show Third; pd policy show 'chain 0'"),
-        &["high urgency, after 5 min: phone", "U0, U1, then after 15 min", "repeated 5 times"],
+        &["high urgency, after 5 min: phone", "U0, U1; escalates after 15 min", "repeats 5 times"],
     );
     assert_eq!(exported(&rig, "heartbeats", "hook 0")["period"], "10m");
     let levels = &exported(&rig, "escalation_policies", "chain 2")["levels"];

@@ -21,15 +21,24 @@ fn account() -> Value {
                 "contact_methods": [{"type": "sms", "label": "Mobile", "address": "+49 30 23125000"}]},
             {"email": bob, "name": "Bob", "role": "observer"},
         ],
-        "teams": [{"name": "web", "test_before_shift": "4h", "members": [{"user": bob, "role": "responder"}]}],
+        "teams": [
+            {"name": "web", "parent": "world", "test_before_shift": "4h", "members": [{"user": bob, "role": "responder"}]},
+            {"name": "world"},
+        ],
+        "business_services": [
+            {"name": "Checkout", "team": "web", "point_of_contact": "Ann", "depends_on": [{"service": "shop"}]},
+        ],
+        "tags": [{"label": "prod", "users": [ann], "teams": ["web"], "escalation_policies": ["web"]}],
         "schedules": [{"name": "office", "time_zone": "Europe/Oslo", "layers": [layer]}],
         "escalation_policies": [{"name": "web", "teams": ["web"], "hand_off_always": true,
             "levels": [{"delay": "90s", "targets": [{"user": ann}, {"schedule": "office"}], "round_robin": true}]}],
         "services": [
             {"name": "shop", "escalation_policy": "web", "urgency": "severity_based", "reopen_within": "5m",
-                "grouping": {"within": "90s"}, "integrations": [hook],
+                "grouping": {"within": "90s"}, "integrations": [hook, {"name": "APM", "vendor": "New Relic"}],
+                "depends_on": [{"service": "batch"}],
                 "event_rules": [{"name": "minor", "when": "'slow' in summary", "severity": "info"}]},
-            {"name": "batch", "escalation_policy": "web", "auto_pause": "7m", "reminder_interval": "1h"},
+            {"name": "batch", "escalation_policy": "web", "auto_pause": "7m", "reminder_interval": "1h",
+                "orchestration": {"sets": [{"id": "start"}], "catch_all": {"actions": {"priority": "P3"}}}},
         ],
         "heartbeats": [{"name": "backup", "service": "batch", "period": "1d"}],
         "event_rules": [{"name": "carts", "when": "'cart' in summary", "route": "shop"}],
@@ -46,7 +55,7 @@ fn all_is_carried_over_and_only_real_losses_are_listed() {
     from.apply(&account());
     run(&from, "pd trigger 'cart is slow' --severity critical; pd trigger 'disk is full'");
     incident(&from, 2);
-    has(&run(&to, &import(&from)), &["routing is the same for 2 of the latest 2 alerts"]);
+    has(&run(&to, &import(&from)), &["routing matches for 2 of the last 2 alerts"]);
     let exported = |rig: &Rig| {
         let mut whole = rig.get("/configuration").json()["configuration"].take();
         // These keep the integrations of its own first start, too.
@@ -66,7 +75,7 @@ fn all_is_carried_over_and_only_real_losses_are_listed() {
         &ends(&to, 7, &format!("{} --dry-run", import(&from))),
         &[
             "team channels: `list`",
-            "`cart is slow`: policy `web` with low urgency there, policy `default` with high",
+            "`cart is slow`: policy `web` with low urgency in the source, policy `default` with high",
         ],
     );
 }

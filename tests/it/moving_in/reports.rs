@@ -29,8 +29,15 @@ fn hours_are_paid_by_month_and_kind() {
     // 21 working days, 8 days of weekends with the hour that occurs twice, and 2 holidays.
     has(&run(&rig, &report), &["2026-10,Eve,745.0,168.0,193.0,48.0,0,"]);
     has(
-        &run(&rig, &format!("pd export | sed s/7d/1d/ | pd apply -f -; {report}")),
-        &["layers of `all` were changed"],
+        &run(
+            &rig,
+            &format!("pd export | sed 's/^start = .*/start = \"2026-10-20\"/' | pd apply -f -; {report}"),
+        ),
+        &[
+            "layers[\"all\"].start",
+            "2026-10,Eve,745.0,168.0,193.0,48.0,0,",
+            "earlier hours come from backdated layers",
+        ],
     );
 }
 
@@ -66,7 +73,9 @@ fn noise_and_trials_count_archived_incidents_too() {
     run(&rig, "pd note 2 'cleaned up'; pd report rate 2 yes; pd resolve 2");
     page(&rig, 3, "db-2");
     page(&rig, 4, "web");
-    rig.wait_until("it is archived", LIMIT, || !rig.pd(&["report", "rate", "1", "no"]).status.success());
+    rig.wait_until("it is archived", LIMIT, || {
+        String::from_utf8_lossy(&rig.pd(&["rename", "1", "x"]).stderr).contains("archived")
+    });
     has(&run(&rig, "pd report noise -o csv"), &["disk of db-2 is full,default,3,3,1,1,1,1\ndisk of web"]);
     has(
         &run(&rig, "pd report services -o csv; pd report people --since 1h -o json"),
@@ -74,7 +83,7 @@ fn noise_and_trials_count_archived_incidents_too() {
     );
     has(
         &run(&rig, "pd rule try --if \"source is startingwith('db')\" --drop"),
-        &["dropped", "match: 3 of 4", "worth a page: 1"],
+        &["dropped", "matching alerts: 3 of 4", "worth a page: 1"],
     );
     has(&run(&rig, "! pd rule try --if 'sauce == 1'"), &["sauce"]);
 }
@@ -86,7 +95,7 @@ fn a_shadow_rule_changes_nothing_until_it_is_enabled() {
     page(&rig, 1, "a");
     has(
         &run(&rig, "pd show 1; pd rule list; pd rule try quiet"),
-        &["in shadow; otherwise: dropped", "noted: reached", "matched: 1", "1 of 1"],
+        &["in shadow mode (not applied: dropped)", "note added: reached", "matched: 1", "1 of 1"],
     );
     run(&rig, "pd rule enable quiet");
     rig.trigger("b");
@@ -113,7 +122,7 @@ fn one_tap_says_whether_it_was_worth_it() {
             .unwrap()
             .request_with("POST", path, headers, Some(format!("choice={choice}").as_bytes()))
             .unwrap();
-        String::from_utf8(rig.get(path).body).unwrap().contains("Was it worth waking you?")
+        String::from_utf8(rig.get(path).body).unwrap().contains("Was this worth being paged for?")
     };
     assert_eq!([tap("acknowledge"), tap("not_worth_it")], [true, false]);
     assert_eq!(incident(&rig, 1)["status"], "acknowledged");

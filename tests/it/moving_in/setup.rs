@@ -24,7 +24,10 @@ fn a_dry_run_changes_nothing_and_its_lines_do_what_the_command_does() {
     ] {
         let export = "pd export | sed -E '/^start =/d; s/[0-9a-f]{32}//'";
         let before = run(&by_commands, export);
-        let lines = run(&by_commands, &format!("pd {command} --dry-run | sed -n '/^# The same/,$p'"));
+        let lines = run(
+            &by_commands,
+            &format!("pd {command} --dry-run 2>/dev/null | sed -n '/^# Equivalent configuration/,$p'"),
+        );
         assert_eq!(run(&by_commands, export), before, "{command}");
         run(&by_commands, &format!("pd {command}"));
         run(&by_files, &format!("pd apply -f - <<'END'\n{lines}\nEND"));
@@ -40,13 +43,13 @@ fn a_dry_run_changes_nothing_and_its_lines_do_what_the_command_does() {
         has(&ends(&by_commands, 2, &format!("pd {incomplete}")), &["not provided", missing]);
     }
     has(
-        &run(&by_commands, "COMPLETE=fish pd -- pd policy create second ''"),
+        &run(&by_commands, "PD_TEST_COMPLETION_MS=60000 COMPLETE=fish pd -- pd policy create second ''"),
         &["primary", "bob@example.org"],
     );
     for again in
         ["user create EVE@example.org", "schedule create Primary --daily bob", "policy create ops bob"]
     {
-        has(&ends(&by_commands, 2, &format!("pd {again}")), &["exists already"]);
+        has(&ends(&by_commands, 2, &format!("pd {again}")), &["already exists"]);
     }
     run(
         &by_commands,
@@ -71,7 +74,10 @@ fn a_manager_creates_schedules_but_no_users() {
     let users =
         r#"{"configuration": {"users": [{"email": "bob@example.org", "name": "bob", "role": "owner"}]}}"#;
     assert_eq!(rig.request("POST", "/configuration/on_call", Some(users.as_bytes())).unwrap().status, 400);
-    has(&run(&rig, &format!("{as_bob} ! pd user create dan@example.org")), &["may only"]);
+    has(
+        &run(&rig, &format!("{as_bob} ! pd user create dan@example.org")),
+        &["token `own` cannot manage users or tokens"],
+    );
 }
 
 #[test]
@@ -102,29 +108,31 @@ fn ten_answers_lead_to_a_test_page() {
     let mut screen = Screen::run_pd(&rig, 140, 200, &["setup"], &[]);
     for (question, answer) in [
         ("1. What", ""),
-        ("2. In", "Mars"),
-        ("no time zone", "Europe/Berlin"),
-        ("3. Who", "Eve <eve@example.org>"),
-        ("4. What", &phone.url()),
+        ("2. What", "Mars"),
+        ("unknown time zone", "Europe/Berlin"),
+        ("3. What", "Eve <eve@example.org>"),
+        ("4. How", &phone.url()),
         ("5. Who", "bob@example.org,"),
         ("6. How", ""),
         ("7. When", ""),
-        ("8. After", "10m"),
+        ("8. How", "10m"),
         ("9. What", "shop"),
-        ("10. What", "Prometheus"),
-        ("Create this?", "y"),
+        ("10. Where", "Prometheus"),
+        ("Apply this plan?", "y"),
+        ("Invite bob@example.org now?", "y"),
     ] {
         screen.wait_for_text(question);
         screen.type_keys(&format!("{answer}\n"));
     }
     assert_eq!(screen.exit_code(), Some(0), "{}", screen.text());
+    screen.wait_for_text("share this link only with bob@example.org");
     let messages = phone.wait_for(1, LIMIT);
     let (before, message) = (messages.len(), String::from_utf8_lossy(&messages[0].body));
     // The command works as it is printed, although the token is not Eve's.
     let code = &message.split_once("pd user verify ").unwrap().1[..6];
     let advice =
         screen.text().lines().find_map(|it| Some(it[it.find("pd user verify")?..].replace("CODE", code)));
-    has(&run(&rig, &advice.unwrap()), &["confirmed"]);
+    has(&run(&rig, &advice.unwrap()), &["verified"]);
     has(
         &run(&rig, "pd integration show shop monitoring; pd trigger 'it works' --service shop"),
         &["webhook_configs"],
@@ -141,10 +149,11 @@ fn the_plan_is_in_words_and_a_group_of_alerts_is_one_incident() {
     has(
         &said,
         &[
-            "take turns of 7d",
-            "after 15m without an answer",
+            "rotates weekly",
+            "if nobody acknowledges within 15m",
             "one incident",
             "warning: Bob cannot be reached yet",
+            "pd user invite bob@example.org",
         ],
     );
     assert!(!said.contains("[["), "{said}");

@@ -191,7 +191,7 @@ async fn recovery_goes_on_with_what_is_new_in_an_older_store() {
     let log = JournalName::door_events(bench.door);
     let expected = vec![(
         "incidents".to_owned(),
-        format!("{log} was read up to 3 and ends at 2: 1 entries are missing"),
+        format!("{log} was read up to entry 3 but ends at entry 2: 1 entries are missing"),
     )];
     assert_eq!(findings(&of, false), expected);
     assert_eq!(findings(&of, false), expected, "nothing was changed");

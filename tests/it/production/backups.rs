@@ -56,7 +56,7 @@ fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one()
     let other = Rig::start();
     std::fs::copy(other.data().join("key"), rig.data().join("key")).unwrap();
     rig.advance_clock(Duration::from_secs(25 * 3600));
-    has(&own_incident(&rig, "triggered", "the backup of"), &["key file does not open"]);
+    has(&own_incident(&rig, "triggered", "backup on"), &["key file cannot decrypt"]);
     assert_eq!(names(&rig), third);
 
     // The disk is lost.
@@ -74,10 +74,7 @@ fn a_backup_goes_through_a_pipe_whole_or_fails() {
         &run(&rig, "pd backup --data data - > pd.tar; tar -tf pd.tar; ls -l pd.tar"),
         &["backup.json\n", "key\n", "-rw-------"],
     );
-    has(
-        &ends(&rig, 1, "pd backup --data data - | head -c 1 > /dev/null"),
-        &["the stream of the backup failed"],
-    );
+    has(&ends(&rig, 1, "pd backup --data data - | head -c 1 > /dev/null"), &["cannot stream the backup"]);
     rig.kill9();
     ends(&rig, 1, "pd restore --data data --replace - < <(head -c 20000 pd.tar)");
     run(&rig, "test -e data/pd.db; test ! -e data/backup-stream; pd restore --data from-file pd.tar");

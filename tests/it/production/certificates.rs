@@ -13,9 +13,9 @@ fn a_certificate_that_has_ended_is_an_incident_until_a_new_one_is_read() {
     ));
     write_certificate(&rig, 2020);
     rig.up();
-    own_incident(&rig, "triggered", "the certificate cert.pem has ended at 2020-01-01");
+    own_incident(&rig, "triggered", "TLS certificate cert.pem expired at 2020-01-01");
     has(&run(&rig, "pd api GET /metrics"), &["pd_certificate_expiry_timestamp_seconds{} 1577836800"]);
     write_certificate(&rig, 4000);
     rig.signal(Signal::HUP);
-    own_incident(&rig, "resolved", "the certificate cert.pem");
+    own_incident(&rig, "resolved", "TLS certificate cert.pem");
 }

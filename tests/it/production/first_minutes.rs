@@ -8,15 +8,21 @@ use super::{ends, has, run};
 #[test]
 fn a_team_is_told_to_choose_its_last_resort_and_can() {
     let rig = Rig::start();
-    assert!(!ends(&rig, 9, "pd check").contains("only the server's console"), "one user alone has no choice");
+    assert!(
+        !ends(&rig, 9, "pd check").contains("only be notified on the server console"),
+        "one user alone has no choice"
+    );
     run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
-    has(&ends(&rig, 9, "pd check"), &["ann, has only the server's console", "give the service `pd`"]);
+    has(
+        &ends(&rig, 9, "pd check"),
+        &["ann, can only be notified on the server console", "escalation policy to the `pd` service"],
+    );
     has(&run(&rig, "pd user last-resort lena --dry-run; pd user last-resort"), &["the last resort is ann"]);
     has(
         &run(&rig, "pd user last-resort lena; pd audit"),
         &["the last resort is Lena Vogt", "the last resort"],
     );
-    assert!(!ends(&rig, 9, "pd check").contains("only the server's console"));
+    assert!(!ends(&rig, 9, "pd check").contains("only be notified on the server console"));
     let delete = "pd api DELETE /users/$(pd user show lena --jq .id)";
     has(&ends(&rig, 1, delete), &["pd user last-resort"]);
 }
@@ -65,7 +71,7 @@ fn the_check_of_a_configuration_fails_as_the_server_would() {
             2,
             "no-login",
         ),
-        ("", &format!("{cluster}archive = 'sqlite:a.db'"), 2, "mixes a file"),
+        ("", &format!("{cluster}archive = 'sqlite:a.db'"), 2, "mixes SQLite"),
         ("", "[smtp]\nlisten = '192.0.2.1:2525'", 1, "192.0.2.1:2525"),
         ("SSL_CERT_FILE=/dev/null SSL_CERT_DIR=.", "", 2, "ca-certificates"),
     ] {
@@ -114,8 +120,10 @@ fn the_doctor_names_missing_safeguards() {
         rig.home().display()
     ));
     rig.restart();
-    rig.wait_until("a backup is there", super::LIMIT, || doctor(&rig).contains("made and checked at"));
-    assert!(!doctor(&rig).contains("nobody notices"));
+    rig.wait_until("a backup is there", super::LIMIT, || doctor(&rig).contains("created and verified at"));
+    let report = doctor(&rig);
+    assert!(!report.contains("no external monitor will notice"), "{report}");
+    assert!(!report.contains("the server clock is not checked"), "{report}");
 }
 
 /// The ten answers about a team.
@@ -130,13 +138,13 @@ fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
     let answers = team("Lena Vogt <lena@example.org>", &phone.url());
     has(
         &run(&rig, &format!("printf '{answers}' | pd setup --dry-run; pd user show me")),
-        &["ann@localhost, becomes Lena Vogt"],
+        &["ann@localhost) will become Lena Vogt"],
     );
     assert_eq!(run(&rig, "pd user list --jq '.[].email'"), "ann@localhost\n");
     run(&rig, &format!("printf '{answers}' | pd setup"));
     assert_eq!(run(&rig, "pd user list --jq '.[].email'"), "kim@example.org\nlena@example.org\n");
     let me = run(&rig, "pd user show me; pd user last-resort");
-    has(&me, &["owner, times in Europe/Berlin", "the last resort is Lena Vogt"]);
+    has(&me, &["owner, time zone Europe/Berlin", "the last resort is Lena Vogt"]);
     assert!(!me.contains("console"), "{me}");
     assert_eq!(run(&rig, "pd service show pd --jq .escalation_policy.summary"), "ops\n");
     run(&rig, "pd trigger 'of the server' --service pd");
@@ -169,10 +177,7 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
     let answers = team("Lena <lena@example.org>", "+49 30 23125001") + &server;
     // No provider is in force before the restart.
     let said = ends(&rig, 1, &format!("rm -r config; printf '{answers}' | pd setup --config server.toml"));
-    has(
-        &said,
-        &["found the server on this machine", "[tls] acme = \"letsencrypt\"", "once you have restarted"],
-    );
+    has(&said, &["found a local server", "[tls] acme = \"letsencrypt\"", "restart the server to apply it"]);
     let written = run(&rig, "cat server.toml; ls -l twilio-token; pd config check --config server.toml");
     has(
         &written,

@@ -24,7 +24,7 @@ fn a_replaced_key_works_until_its_overlap_ends() {
     assert_eq!(send(&old, "trigger").status, 202);
     run(&rig, "pd export > before.toml");
     let new = rotate("1h");
-    has(&run(&rig, "pd integration show default webhook"), &[&new, "Its former key works until"]);
+    has(&run(&rig, "pd integration show default webhook"), &[&new, "The previous key is valid until"]);
     assert_eq!((send(&old, "trigger").status, send(&new, "resolve").status), (202, 202));
     rig.wait_until("the new key resolves what the old one opened", LIMIT, || {
         let resolved = rig.list("/incidents?statuses[]=resolved", "incidents");
@@ -37,7 +37,7 @@ fn a_replaced_key_works_until_its_overlap_ends() {
     rig.advance_clock(Duration::from_secs(3600));
     let refused = send(&old, "trigger");
     assert_eq!(refused.status, 400);
-    has(&String::from_utf8_lossy(&refused.body), &["it was replaced"]);
+    has(&String::from_utf8_lossy(&refused.body), &["it was rotated"]);
     assert!(send_webhook(&old).status >= 400 && send_webhook(&new).status < 300);
 
     // A key that has leaked ends at once, and so do those before it.

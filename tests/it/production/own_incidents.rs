@@ -36,7 +36,7 @@ fn a_clock_that_jumps_away_from_another_is_an_incident() {
     let metrics = || String::from_utf8_lossy(&rig.get("/metrics").body).into_owned();
     rig.wait_until("the clocks agree", LIMIT, || metrics().contains("\npd_clock_error_seconds{} 0"));
     rig.advance_clock(Duration::from_secs(600));
-    has(&own_incident(&rig, "triggered", "the clock of"), &["is 59"]);
+    has(&own_incident(&rig, "triggered", "the clock on"), &["is off by 59"]);
 }
 
 #[test]

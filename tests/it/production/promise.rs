@@ -55,7 +55,10 @@ fn each_miss_is_there_with_its_cause() {
         .iter()
         .map(|it| format!("{} {}", it["summary"], it["cause"]))
         .collect();
-    has(&misses.join("\n"), &["#1 has no confirmed page", "it was stopped", "it was killed"]);
+    has(
+        &misses.join("\n"),
+        &["#1 had no confirmed page delivery", "the server was stopped", "the server was killed"],
+    );
     assert_eq!(misses.len(), 3, "{misses:?}");
 }
 
@@ -75,6 +78,6 @@ fn refused_senders_lower_the_share_of_accepted_events() {
     rig.wait_until("the refusals are recorded", LIMIT, || report(&rig)["events_refused"] == 3);
     has(
         &rig.ok(&["report", "promise", "--since", "1d"]),
-        &["events accepted", "refused 3 requests", "the disk is nearly full"],
+        &["events accepted", "rejected 3 requests", "the disk is nearly full"],
     );
 }

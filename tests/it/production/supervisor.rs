@@ -89,7 +89,7 @@ fn a_reload_applies_what_is_safe_and_keeps_the_old_after_a_mistake() {
     };
     let watch = format!("[watch]\nheartbeat = '{}'\nheartbeat_every = '1s'\n", monitor.url());
     let backup = format!("[backup]\ndir = '{}/backups'\n", rig.home().display());
-    reload(&format!("node = 'pd-2'\n{watch}{backup}"), "wait for a restart: node\"");
+    reload(&format!("node = 'pd-2'\n{watch}{backup}"), "require a restart: node\"");
     monitor.wait_for(1, LIMIT);
     rig.wait_until("a backup is made", LIMIT, || rig.shell("ls backups/pd-*/key").status.success());
     reload("[watch]\nhartbeat = 1", "did you mean `heartbeat`?");

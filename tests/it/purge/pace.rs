@@ -114,7 +114,7 @@ async fn a_failed_round_is_told_and_tried_again() {
         Settings::default(),
     );
     let running = tokio::spawn(pacer.run(vec![Box::new(FailingJob(0))]));
-    for expected in [Some("no luck"), Some("it panicked"), None] {
+    for expected in [Some("no luck"), Some("the job panicked"), None] {
         let seen = statuses.wait_for(|all| {
             all.get("failing").is_some_and(|status| {
                 status.failure.as_deref() == expected && (expected.is_some() || status.rounds > 0)

@@ -46,7 +46,12 @@ fn mails_open_join_and_resolve_and_count_once() {
     expect_output(&rig, "log 1", &["Triggered once more"]);
     expect_arrivals(
         &rig,
-        &["an automatic reply", "opened #2", "joined #2", "no integration has the address somebody@"],
+        &[
+            "automatic replies are ignored",
+            "opened #2",
+            "joined #2",
+            "no integration found for address somebody@",
+        ],
     );
     assert_eq!(rig.term(), Some(0));
     expect("421", client.reply());
@@ -75,7 +80,7 @@ fn headers_decide_what_is_automatic_and_an_integration_may_accept_it() {
     );
     let door = "triggered Out of office hours: door opened";
     expect_incidents(&rig, &[door, door, "triggered raid"]);
-    expect_arrivals(&rig, &["an automatic reply", "a bounce"]);
+    expect_arrivals(&rig, &["automatic replies are ignored", "bounces are ignored"]);
 }
 
 #[test]
@@ -110,13 +115,16 @@ fn a_session_without_a_mail_is_shown() {
     expect("221", client.say("QUIT"));
     let recipient = format!("RCPT TO: {DB} NONSENSE");
     let sessions: [(&[&str], &str); 7] = [
-        (&[], "after connecting, it closed the connection"),
-        (&["\x16\x03\x01"], "after connecting, it began with TLS"),
-        (&["EHLO ups", "QUIT"], "after its greeting, it quit; if it needs STARTTLS"),
-        (&["HELO ups", "STARTTLS"], "it was told `502 5.5.1 STARTTLS is not offered`"),
-        (&["AUTH LOGIN dXBz", "c2VjcmV0", "c2VjcmV0", "QUIT"], "after AUTH, it quit; it was told `50"),
-        (&["MAIL FROM:<>", &recipient, "QUIT"], "after RCPT, it quit"),
-        (&["MAIL FROM:<>", &recipient, "DATA"], "after DATA, it closed the connection"),
+        (&[], "after connecting, the client closed the connection"),
+        (&["\x16\x03\x01"], "after connecting, the client used implicit TLS"),
+        (&["EHLO ups", "QUIT"], "after the greeting, the client quit; if the client requires STARTTLS"),
+        (&["HELO ups", "STARTTLS"], "pd responded with `502 5.5.1 STARTTLS is not offered`"),
+        (
+            &["AUTH LOGIN dXBz", "c2VjcmV0", "c2VjcmV0", "QUIT"],
+            "after AUTH, the client quit; pd responded with `50",
+        ),
+        (&["MAIL FROM:<>", &recipient, "QUIT"], "after RCPT, the client quit"),
+        (&["MAIL FROM:<>", &recipient, "DATA"], "after DATA, the client closed the connection"),
     ];
     for (lines, _) in sessions {
         let (mut client, _) = Client::connect(&rig);
@@ -125,7 +133,7 @@ fn a_session_without_a_mail_is_shown() {
         }
     }
     let shown = expect_output(&rig, "integration watch --once", &sessions.map(|(_, story)| story));
-    assert_eq!(shown.matches("127.0.0.1 sent no mail").count(), sessions.len(), "{shown}");
+    assert_eq!(shown.matches("127.0.0.1 did not send an email").count(), sessions.len(), "{shown}");
     assert!(!shown.contains("c2VjcmV0") && !rig.output().contains("c2VjcmV0"), "{shown}");
 }
 

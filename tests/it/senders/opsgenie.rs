@@ -159,20 +159,16 @@ fn responders_decide_who_is_paged() {
         json!({"type": "user", "username": "ann@example.org"}),
     );
     for (n, responders, said) in [
-        (1, json!([night, ann]), ["Level 1 pages bob", "asked ann to help"]),
+        (1, json!([night, ann]), ["Level 1 paged bob", "asked ann to help"]),
         (2, json!([ann]), ["Assigned to ann", "Assigned"]),
-        (3, json!([{"type": "team", "name": "gone"}]), ["Level 1 pages ann", "team gone"]),
+        (3, json!([{"type": "team", "name": "gone"}]), ["Level 1 paged ann", "team gone"]),
     ] {
         sender.done("POST", "", json!({"message": "disk", "responders": responders}));
         expect_output(&rig, &format!("log {n}"), &said);
     }
     sender.done("POST", "3/escalate?identifierType=tiny", json!({"escalation": night}));
     sender.done("POST", "3/assign?identifierType=tiny", json!({"owner": ann}));
-    expect_output(
-        &rig,
-        "log 3",
-        &["pages bob, because the integration opsgenie asked for it", "Assigned to ann"],
-    );
+    expect_output(&rig, "log 3", &["paged bob because integration opsgenie requested it", "Assigned to ann"]);
 }
 
 #[test]
@@ -184,5 +180,5 @@ fn heartbeats_are_pinged_by_name() {
     }
     assert!(Sender(&rig, KEY).get("heartbeats")["heartbeats"][0]["lastPingTime"].is_string());
     assert_eq!(Sender(&rig, KEY).send("DELETE /v2/heartbeats/night%20job", &Value::Null).status, 403);
-    expect_arrivals(&rig, &["ping: typo", "no heartbeat has this name"]);
+    expect_arrivals(&rig, &["ping: typo", "heartbeat not found"]);
 }

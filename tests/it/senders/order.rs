@@ -49,7 +49,13 @@ fn late_events_change_nothing_and_are_found_after_a_kill() {
             all.iter().map(|it| it["result"].as_str().unwrap().split(':').next().unwrap().to_owned());
         results.filter(|result| !result.contains('#')).collect::<Vec<_>>()
     };
-    let reasons = ["it always fires", "outdated", "outdated", "outdated", "no open alert has this dedup key"];
+    let reasons = [
+        "this alert always fires",
+        "out of order",
+        "out of order",
+        "out of order",
+        "no open alert has this dedup key",
+    ];
     assert_eq!(found(&rig), reasons);
     rig.restart();
     assert_eq!(found(&rig), reasons);

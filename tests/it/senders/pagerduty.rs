@@ -69,7 +69,7 @@ fn a_notice_of_nagios_does_not_swallow_the_problem() {
         &rig,
         &["acknowledged Notice (CUSTOM): db is DOWN: hello", "triggered db is DOWN: ping"],
     );
-    expect_arrivals(&rig, &["CUSTOM hello", "db is UP, which is no problem"]);
+    expect_arrivals(&rig, &["CUSTOM hello", "db is UP, which is not a problem state"]);
 }
 
 #[test]
@@ -103,4 +103,28 @@ fn a_change_is_shown_with_the_incidents_that_follow() {
     ] {
         assert_eq!(rig.list(path, "change_events").len(), count, "{path}");
     }
+}
+
+#[test]
+fn a_vendor_integration_accepts_events_v1_and_v2_at_every_url() {
+    let rig = Rig::start();
+    let key = "c".repeat(32);
+    let integration = json!({"name": "AWS", "vendor": "Amazon CloudWatch", "key": key});
+    rig.apply(&json!({"services": [{"name": "aws", "escalation_policy": "default", "integrations": [integration]}]}));
+    let v1 = |title: &str| json!({"service_key": key, "event_type": "trigger", "description": title});
+    let v2 = |title: &str| {
+        let payload = json!({"summary": title, "source": "host", "severity": "error"});
+        json!({"routing_key": key, "event_action": "trigger", "payload": payload})
+    };
+    let webhook = format!("/integration/{key}/enqueue");
+    for (path, body) in [
+        ("/generic/2010-04-15/create_event.json", v1("a")),
+        ("/v2/enqueue", v2("b")),
+        (&webhook, v1("c")),
+        (&webhook, v2("d")),
+    ] {
+        let response = post(&rig, path, "", &body.to_string());
+        assert!(response.status < 300, "{path}: {response}");
+    }
+    expect_incidents(&rig, &["triggered a", "triggered b", "triggered c", "triggered d"]);
 }

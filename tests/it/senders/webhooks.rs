@@ -34,7 +34,7 @@ fn a_group_becomes_alerts_that_survive_a_kill_and_end_one_by_one() {
     rig.ok(&["integration", "delete", "default", "alertmanager", "--yes"]);
     assert_eq!(send(&rig, &key, "", "{}"), 404);
     assert_eq!(post(&rig, "/v2/enqueue", "", "{").status, 400);
-    expect_arrivals(&rig, &["no integration has the key", "JSON parse error"]);
+    expect_arrivals(&rig, &["no integration found for key", "JSON parse error"]);
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn settings_are_tried_used_exported_and_applied() {
         &path("docs/senders/pingdom.toml"),
     ]);
     assert!(
-        String::from_utf8_lossy(&wrong.stderr).contains("templates are for integrations of the kind webhook"),
+        String::from_utf8_lossy(&wrong.stderr).contains("templates apply only to webhook integrations"),
         "{wrong:?}"
     );
 }

@@ -200,7 +200,7 @@ async fn a_process_whose_state_differs_stops_and_still_accepts() {
     journal.put_snapshot_part(&log, at, 0, Bytes::from_static(b"{}\n")).await.unwrap();
     journal.seal_snapshot(&log, snapshot).await.unwrap();
     let failure = run_snapshot_job(&fleet, other).await.unwrap_err().to_string();
-    assert!(failure.contains("differs from the snapshot"), "{failure}");
+    assert!(failure.contains("differs from another process's snapshot"), "{failure}");
     let stopped =
         |status: pd_pipeline::stage::Status| status.stopped && status.blocked == Some(failure.clone());
     let process = &fleet.processes[&other];

@@ -46,6 +46,7 @@ pub(super) fn deps(world: &Fixture, newest: Arc<dyn LatestState>) -> ingest::Dep
         wakeup: Wakeup::default(),
         state: watch::channel(Arc::new(State::default())).1,
         latest: newest,
+        buffer: None,
         closed: watch::channel(None).1,
     }
 }

@@ -195,6 +195,7 @@ impl Fleet {
             wakeup: of_incidents,
             state: incidents.state.clone(),
             latest: Arc::new(HandleState(incidents.clone())),
+            buffer: None,
             closed: watch::channel(None).1,
         };
         let door = ingest::register(&parts).await.unwrap();
@@ -238,6 +239,7 @@ impl Fleet {
             incident_key: None,
             assignees: Vec::new(),
             policy: None,
+            conference_bridge: None,
         }))
     }
 

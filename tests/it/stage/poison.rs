@@ -145,7 +145,7 @@ async fn rules_that_fail_without_any_input_wait_and_lose_nothing() {
     world.feed(&["event 1", "event 2"]).await;
     world.clock.sleep(Duration::from_secs(60)).await;
     let status = running.handle.status.borrow().clone();
-    assert_eq!(status.blocked.as_deref(), Some("the rules failed: stepped on a mine"));
+    assert_eq!(status.blocked.as_deref(), Some("processing panicked: stepped on a mine"));
     assert!(!status.stopped);
     let consumed = running.handle.replica.borrow().cursors[&world.door].next;
     assert_eq!((consumed, running.appends()), (Seq(1), 1), "nothing was passed over");

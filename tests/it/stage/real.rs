@@ -60,8 +60,13 @@ pub(super) fn bootstrap(world: &Fixture, routing_key: RoutingKey) -> Input {
 
 /// Opens a door, as a process does at its start.
 async fn open_door(world: &Fixture, door: Uuid) {
-    let registered =
-        DoorRegistration { door, process: Uuid::from_u128(1), at: world.clock.now(), node: "one".to_owned() };
+    let registered = DoorRegistration {
+        door,
+        process: Uuid::from_u128(1),
+        at: world.clock.now(),
+        node: "one".to_owned(),
+        is_replay: false,
+    };
     let mut body = serde_json::to_vec(&registered).unwrap();
     body.push(b'\n');
     world.append_entry(&JournalName::door_index(), door::FORMAT, body.into()).await;

@@ -54,7 +54,7 @@ async fn a_restored_store_stops_the_next_start() {
         Error::CursorMismatch { log, next, expected, found } => {
             let cursor = &replica.cursors[&world.door];
             assert_eq!((&log, next, expected), (&world.door, cursor.next, cursor.previous));
-            assert_eq!(found, "the journal ends before it");
+            assert_eq!(found, "the journal ends before that entry");
         }
         other => panic!("{other}"),
     }
@@ -94,7 +94,7 @@ async fn a_store_that_was_restored_and_written_to_stops_the_next_start() {
     doors.handle(SENDER).append(&world.door, Seq(3), other).await.unwrap();
     match error_with_doors(&world, doors).await {
         Error::CursorMismatch { found, .. } => {
-            assert_eq!(found, format!("it is {}", uuid::Uuid::from_u128(99)))
+            assert_eq!(found, format!("found entry {}", uuid::Uuid::from_u128(99)))
         }
         other => panic!("{other}"),
     }
@@ -148,7 +148,7 @@ async fn a_source_that_was_cut_off_before_it_was_consumed_stops_the_stage() {
     match start_error(&world).await {
         Error::CursorMismatch { log, found, .. } => {
             assert_eq!(log, world.door);
-            assert_eq!(found, "everything below 256 is gone, although it was not consumed");
+            assert_eq!(found, "all entries before 256 were removed before being processed");
         }
         other => panic!("{other}"),
     }
@@ -161,8 +161,9 @@ async fn an_entry_of_a_newer_release_stops_the_stage() {
     let error = start_error(&world).await;
     assert_eq!(
         error.to_string(),
-        "cannot read entry 0 of the journal incidents: its format is 2, and this release reads 1. Was it written by a \
-         newer release?"
+        "cannot read entry 0 of journal incidents: the entry has format version 2, but this release supports \
+         version 1. Was it \
+         written by a newer release?"
     );
 }
 
@@ -285,7 +286,7 @@ async fn without_any_snapshot_that_is_whole_nothing_starts() {
     world.assert_each_once((0..all).map(|name| format!("event {name}"))).await;
     journal.truncate(&log, Seq(SEGMENT_SLOTS)).await.unwrap();
     match start_error(&world).await {
-        Error::NoSnapshot { reason, .. } => assert_eq!(reason, "its digest does not match"),
+        Error::NoSnapshot { reason, .. } => assert_eq!(reason, "checksum mismatch"),
         other => panic!("{other}"),
     }
 }

@@ -21,7 +21,7 @@ fn files_are_checked_moved_and_served() {
     assert_eq!(rig.term(), Some(0));
 
     let said = rig.ok(&["store", "init", "sqlite:pd.db"]);
-    assert!(said.contains("a file"), "{said}");
+    assert!(said.contains("`pd serve` creates SQLite databases"), "{said}");
     let said = rig.ok(&copy);
     assert!(said.contains("moved") && said.contains("next.db"), "{said}");
     let refused = rig.try_up().unwrap_err();

@@ -23,15 +23,15 @@ fn another_site_and_an_observer_cannot_acknowledge() {
     let own = bob.open(&office.url("/app/incidents/1"));
     let absolute = own.html.replace("action=\"", &format!("action=\"{}", office.url("")));
     let forged = Page { url: "http://127.0.0.1:1/".parse().unwrap(), html: absolute, ..own.clone() };
-    bob.press(&forged, "Acknowledge", &[]).shows(403, &["not from a page of this server"]);
+    bob.press(&forged, "Acknowledge", &[]).shows(403, &["did not come from this server"]);
     assert!(
         !olga.open(&office.url("/app/incidents/1")).shows(200, &["disk full"]).text().contains("Resolve")
     );
-    for button in ["Acknowledge", "Yes, it is resolved", "1 hour"] {
+    for button in ["Acknowledge", "Yes, resolve", "1 hour"] {
         olga.press(&own, button, &[]).shows(403, &[]);
     }
     assert_eq!(status(&office, 1), "triggered");
-    olga.press(&own, "Get its status updates", &[]).shows(200, &["Unsubscribe"]);
+    olga.press(&own, "Subscribe to updates", &[]).shows(200, &["Unsubscribe"]);
     let elsewhere = bob.press(&own, "Acknowledge", &[("back", "//other.example/")]);
     assert_eq!((elsewhere.url.path(), &*status(&office, 1)), ("/app/", "acknowledged"));
 }
@@ -77,7 +77,7 @@ fn a_form_that_is_sent_twice_pages_once() {
     let dan = office.run("pd user show dan --jq .id");
     let typed = [("whom", dan.trim()), ("title", "the door is stuck"), ("details", ""), ("urgency", "high")];
     for _ in 0..2 {
-        assert_eq!(bob.press(&form, "Page them now", &typed).url.path(), "/app/incidents/1");
+        assert_eq!(bob.press(&form, "Send page", &typed).url.path(), "/app/incidents/1");
     }
     office.told("dan", "the door is stuck");
     assert_eq!(office.run("pd list -q").lines().count(), 1);
@@ -96,7 +96,7 @@ fn the_link_of_a_board_opens_that_board_and_nothing_else() {
     let (place, other) = calendar.trim().rsplit_once('/').unwrap();
     let other = other.trim_end_matches(".ics");
     assert_eq!(screen.open(&format!("{place}/{secret}.ics")).status, 404);
-    screen.open(&office.url(&format!("/board/{other}"))).shows(404, &["This board has ended"]);
+    screen.open(&office.url(&format!("/board/{other}"))).shows(404, &["This board link is no longer valid"]);
     let mut connection = Connection::open(&office.rig.context().address).unwrap();
     assert_eq!(connection.request("GET", "/incidents", secret, None).unwrap().status, 401);
     assert_eq!(connection.request("POST", &format!("/board/{secret}"), "", None).unwrap().status, 405);
@@ -114,32 +114,34 @@ fn every_action_on_an_incident_does_what_its_button_says() {
     let id = |name: &str| office.run(&format!("pd user show {name} --jq .id")).trim().to_owned();
     let (carols, dans, url) = (id("carol"), id("dan"), office.url("/app/incidents/1"));
     // The button, what is typed, and what the page shows afterwards.
-    type Step<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a str);
-    let steps: [Step<'_>; 13] = [
-        ("4 hours", &[], "◔ Snoozed"),
-        ("Give it back", &[], "● Triggered"),
-        ("Page level 2 now", &[], "level 2 of 2"),
-        ("Make it low urgency", &[], "▽ Low"),
-        ("Make it urgent", &[], "▲ High"),
-        ("P2", &[], "High P2"),
-        ("Rename it", &[("text", "disk of db-1")], "#1 disk of db-1"),
-        ("Add the link", &[("value", "https://wiki.example/disks"), ("text", "the runbook")], "the runbook"),
-        ("Send it", &[("text", "we are on it")], "we are on it"),
-        ("Assign it", &[("value", &dans)], "Assigneddan"),
-        ("Ask them", &[("value", &carols), ("text", "you know disks")], "They are asked"),
-        ("Acknowledge", &[], "Acknowledged by you"),
-        ("It was not", &[], "Saved"),
+    type Step<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a [&'a str]);
+    let steps: [Step<'_>; 15] = [
+        ("4 hours", &[], &["◔ Snoozed", "Snoozed #1 until "]),
+        ("Unacknowledge", &[], &["● Triggered", "Unacknowledged #1. Paging bob (email bob@example.org)."]),
+        ("Page level 2 now", &[], &["level 2 of 2", "Escalated #1 to level 2. Paging dan (email"]),
+        ("Set low urgency", &[], &["▽ Low", "#1 now has low urgency."]),
+        ("Set high urgency", &[], &["▲ High", "#1 now has high urgency."]),
+        ("P2", &[], &["P2 #1", "#1 is now P2."]),
+        ("Save title", &[("text", "disk of db-1")], &["#1 disk of db-1", "Renamed #1"]),
+        ("Save link", &[("value", "https://wiki.example/disks"), ("text", "the runbook")], &["the runbook"]),
+        ("Send update", &[("text", "we are on it")], &["we are on it"]),
+        ("Assign", &[("value", &carols)], &["Assigned tocarol", "Assigned #1 to carol. Paging carol (email"]),
+        ("Set lead", &[("value", &dans)], &["Leaddan", "dan is now the lead of #1. Paging dan (email"]),
+        ("Set bridge", &[("text", "meet.example/1")], &["Bridgehttps://meet.example/1"]),
+        ("Send request", &[("value", &carols), ("text", "you know disks")], &["Help requested"]),
+        ("Acknowledge", &[], &["Acknowledged by you", "Acknowledged #1."]),
+        ("Not worth it", &[], &["You rated #1 as not worth a page."]),
     ];
     let mut page = bob.open(&url);
     for (button, typed, outcome) in steps {
         page = bob.press(&page, button, typed);
-        page.shows(200, &[outcome]);
+        page.shows(200, outcome);
     }
     let now = carol.open(&office.url("/app/"));
-    carol.press(now.shows(200, &["bob asks you to help: you know disks"]), "I will help", &[]);
-    bob.open(&url).shows(200, &["Helpingcarol"]);
+    carol.press(now.shows(200, &["bob requested your help: you know disks"]), "Accept", &[]);
+    bob.open(&url).shows(200, &["Responderscarol"]);
     let list = bob.open(&office.url("/app/incidents"));
-    bob.press(&list, "Merge them", &[("n", "2,1")]).shows(200, &["Merged", "2 alerts"]);
+    bob.press(&list, "Merge into oldest", &[("n", "2,1")]).shows(200, &["Merged", "2 alerts"]);
     bob.open(&office.url("/app/incidents?status=resolved")).shows(200, &["queue grows"]);
 }
 
@@ -148,23 +150,24 @@ fn a_colleague_takes_a_shift_and_ones_own_settings_change() {
     let office = office();
     let (mut bob, mut carol) = (signed_in(&office, "bob"), signed_in(&office, "carol"));
     let page = bob.open(&office.url("/app/on_call"));
-    let asked = bob.press(&page, "Ask the team", &[]);
-    assert!(!bob.press(&asked, "Withdraw", &[]).text().contains("Requests for cover"));
-    bob.press(&page, "Ask the team", &[("note", "dentist")]);
+    let asked = bob.press(&page, "Send request", &[]);
+    asked.shows(200, &["Cover requested for 1 shift. Asking "]);
+    assert!(!bob.press(&asked, "Withdraw", &[]).text().contains("Cover requests"));
+    bob.press(&page, "Send request", &[("note", "dentist")]);
     let now = carol.open(&office.url("/app/"));
     carol
-        .press(now.shows(200, &["For bob in primary: dentist"]), "Take it", &[])
-        .shows(200, &["● You are on call"]);
+        .press(now.shows(200, &["Cover for bob (primary): dentist"]), "Accept", &[])
+        .shows(200, &["● You are on call", "Cover request accepted. On call: carol for primary"]);
     let preview = bob.open(&office.url("/app/on_call/away?first=2099-01-01&last=2099-01-02"));
-    let away = bob.press(&preview, "Yes, I am away", &[]);
-    assert!(!bob.press(&away, "Cancel", &[]).shows(200, &["Removed"]).text().contains("You are away"));
+    let away = bob.press(&preview, "Confirm time off", &[]);
+    assert!(!bob.press(&away, "Cancel", &[]).shows(200, &["Time off canceled."]).text().contains("Off: "));
 
     let own = bob.open(&office.url("/app/me"));
-    bob.press(&own, "Save", &[("zone", "Mars/Olympus")]).shows(400, &["Mars/Olympus", "To the app"]);
+    bob.press(&own, "Save", &[("zone", "Mars/Olympus")]).shows(400, &["Mars/Olympus", "Back to the app"]);
     bob.press(&own, "Save", &[("zone", "Asia/Tokyo")]);
     has(&office.run("pd user show bob"), &["Asia/Tokyo"]);
     let method =
         own.html.split("name=\"method\"><option value=\"").nth(1).unwrap().split('"').next().unwrap();
-    bob.press(&own, "Add the rule", &[("method", method), ("urgency", "high"), ("minutes", "7")])
-        .shows(200, &["Urgent, after 7m"]);
+    bob.press(&own, "Add rule", &[("method", method), ("urgency", "high"), ("minutes", "7")])
+        .shows(200, &["Notification rule added: ▲ High urgency, after 7m, by "]);
 }

@@ -33,10 +33,13 @@ fn a_calendar_is_read_again_and_keeps_its_content_while_it_cannot_be() {
         office.wait(Duration::from_hours(1));
         office.rig.wait_until(what, LIMIT, || office.run(command).contains(text));
     };
+    provider.reply_with(Reply::Text("BEGIN:VCALENDAR\r\nVERSION:2.0\r\n"));
+    next_hour("the truncation is reported", "pd check || true", "the download is incomplete");
+    has(&office.run("pd away"), &["2041-01-14"]);
     provider.reply_with(leave!("20410117", "20410119"));
     next_hour("the new leave counts", "pd away", "2041-01-17");
     provider.reply_with(Reply::Text("<html>Sign in</html>"));
-    next_hour("the failure is reported", "pd check || true", "the calendar leave was not read since");
+    next_hour("the failure is reported", "pd check || true", "calendar leave: not synced since");
     office.wait(Duration::from_hours(6));
     office.told("bob", "pd cannot read your calendar leave");
     let all = office.run("pd away; pd calendar list -o json; pd audit -o json; pd export");
@@ -54,4 +57,120 @@ fn a_calendar_at_a_private_address_needs_the_administrators_leave() {
     allowed.reply_with(Reply::Redirect(302, provider.url()));
     office.ends(1, &format!("pd calendar import {} --name leave --user ann", allowed.url()));
     assert_eq!(provider.connections(), 0);
+}
+
+/// A feed with these all-day events in January 2041: title, first day and the day after the last.
+macro_rules! feed {
+    ($(($title:literal, $start:literal, $end:literal)),+) => {
+        Reply::Text(concat!(
+            "BEGIN:VCALENDAR\r\nVERSION:2.0\r\n",
+            $("BEGIN:VEVENT\r\nSUMMARY:", $title, "\r\nDTSTART;VALUE=DATE:204101", $start, "\r\nDTEND;VALUE=DATE:204101",
+            $end, "\r\nEND:VEVENT\r\n",)+
+            "END:VCALENDAR\r\n"
+        ))
+    };
+}
+
+/// Each period of time off as a name and its start.
+fn time_off(office: &Office) -> Vec<String> {
+    let absences = office.rig.list("/absences?since=2041-01-08T12:00Z&until=2041-02-01T00:00Z", "absences");
+    let text = |value: &serde_json::Value| value.as_str().unwrap().to_owned();
+    absences
+        .iter()
+        .map(|absence| format!("{} {}", text(&absence["user"]["summary"]), text(&absence["start"])))
+        .collect()
+}
+
+#[test]
+fn a_company_feed_takes_only_the_named_user_off_call_and_refreshes_keep_the_filter() {
+    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+    provider.reply_with(feed![
+        ("Bob Stone (Vacation - 2 days)", "14", "16"),
+        ("[Paid vacation] Cleo Fox", "17", "18"),
+        ("Bob Stone (Work From Home - 1 day)", "21", "22"),
+        ("Robert Stone (Vacation - 1 day)", "23", "24"),
+        ("Cleo Fox (Study Leave - 1 day)", "24", "25")
+    ]);
+    let url = provider.url();
+    let preview = office.run(&format!(
+        "pd user create 'Bob Stone <bob@example.org>' --zone UTC; pd user create 'Cleo Fox <cleo@example.org>' --zone Asia/Tokyo
+         pd calendar preview {url} --all-users --exclude study"
+    ));
+    has(
+        &preview,
+        &[
+            "2041-01-14 to 2041-01-15\tBob Stone (Vacation - 2 days)\ttime off\tBob Stone\tis personal time off",
+            "ignored\t\tis marked as working elsewhere",
+            "ignored\t\tis excluded by the filter",
+            "unmatched names: Robert Stone (1 event)",
+        ],
+    );
+    assert_eq!(time_off(&office), [""; 0]);
+
+    let imported = office.run(&format!(
+        "pd calendar import {url} --name leave --all-users --exclude study --user-agent 'Example/1.0 (test)'"
+    ));
+    has(&imported, &["2 events in leave for all users", "unmatched names: Robert Stone"]);
+    assert_eq!(time_off(&office), ["Bob Stone 2041-01-14T00:00:00Z", "Cleo Fox 2041-01-17T00:00:00+09:00"]);
+    office.run("pd calendar set leave --alias 'Robert Stone=bob' --yes");
+    assert_eq!(time_off(&office)[2..], ["Bob Stone 2041-01-23T00:00:00Z"]);
+
+    office.run("pd user create 'Dan Hill <dan@example.org>' --zone UTC");
+    provider.reply_with(feed![
+        ("Dan Hill (Vacation - 1 day)", "15", "16"),
+        ("Robert Stone (Vacation - 1 day)", "22", "23"),
+        ("Cleo Fox (Study Leave - 1 day)", "24", "25")
+    ]);
+    office.wait(Duration::from_hours(1));
+    let refreshed = ["Dan Hill 2041-01-15T00:00:00Z", "Bob Stone 2041-01-22T00:00:00Z"];
+    office.rig.wait_until("the feed is refreshed", LIMIT, || time_off(&office) == refreshed);
+    assert_eq!(provider.requests().last().unwrap().header("user-agent"), "Example/1.0 (test)");
+
+    office.hire("eve", "");
+    has(&office.run("pd calendar preview leave"), &["Study Leave"]);
+    let hidden = office.run("as eve pd calendar preview leave");
+    assert!(hidden.contains("time off\tDan Hill") && !hidden.contains("Study"), "{hidden}");
+}
+
+#[test]
+fn only_out_of_office_events_of_an_outlook_feed_count() {
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    let events =
+        [("Busy", "BUSY", 14), ("Tentative", "TENTATIVE", 15), ("Away", "OOF", 16), ("Free", "FREE", 17)];
+    let events = events.map(|(title, status, day)| {
+        format!(
+            "BEGIN:VEVENT\nSUMMARY:{title}\nDTSTART:204101{day}T090000Z\nDTEND:204101{day}T170000Z\n\
+             X-MICROSOFT-CDO-BUSYSTATUS:{status}\nEND:VEVENT\n"
+        )
+    });
+    let text =
+        format!("BEGIN:VCALENDAR\nPRODID:Microsoft Exchange Server 2010\n{}END:VCALENDAR\n", events.concat());
+    std::fs::write(office.rig.home().join("outlook.ics"), text).unwrap();
+    let imported = office.run(
+        "pd user create bob@example.org --zone UTC; pd calendar import outlook.ics --name outlook --user bob",
+    );
+    has(&imported, &["Busy looks like a meeting", "Tentative is tentative", "Free is marked as free"]);
+    assert_eq!(time_off(&office), ["bob 2041-01-16T09:00:00Z"]);
+    has(&office.ends(1, "pd calendar set outlook --events all --yes"), &["provide its file again"]);
+}
+
+#[test]
+fn an_unfiltered_calendar_keeps_its_meaning_until_the_suggested_command_is_run() {
+    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+    provider.reply_with(feed![("bob (Vacation - 2 days)", "14", "16")]);
+    office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC; done");
+    // Like the calendars of earlier releases, a list of times has no filter.
+    let users = office.run("pd user show bob -q; pd user show cleo -q");
+    let users: Vec<_> = users.lines().map(|id| serde_json::json!({"id": id})).collect();
+    let body = serde_json::json!({"calendar": {"name": "HR's feed", "users": users, "absences": []}});
+    office.rig.rest("POST", "/calendars", Some(&body));
+    let import = format!("pd calendar import {} --name \"HR's feed\" --user bob --user cleo", provider.url());
+    has(&office.run(&import), &["1 event that may not be their time off"]);
+    assert_eq!(time_off(&office).len(), 2);
+
+    let report = office.run("pd check || true");
+    let finding = report.lines().find(|line| line.contains("calendar HR's feed")).unwrap();
+    office.run(finding.split('`').nth(1).unwrap());
+    assert_eq!(time_off(&office), ["bob 2041-01-14T00:00:00Z"]);
+    assert!(!office.run("pd check || true").contains("calendar HR"));
 }

@@ -9,7 +9,7 @@ const TEAM: &str = "
     pd team create ops bob cleo; pd schedule create primary --weekly bob,cleo,dan --at 'monday 9:00' --zone UTC
     pd policy create ops primary bob; pd service create shop --policy ops";
 
-fn office() -> Office {
+pub(super) fn office() -> Office {
     // A Tuesday.
     let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
     office.run(TEAM);
@@ -38,11 +38,11 @@ fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
         ("team", "ops", "--add dan --role observer", "observer"),
     ] {
         let (set, before) = (format!("pd {kind} set {name} {options}"), office.run("pd export"));
-        has(&office.run(&format!("{set} --dry-run")), &["1 to change", "nothing was done"]);
+        has(&office.run(&format!("{set} --dry-run")), &["1 to change", "(dry run)"]);
         assert_eq!(office.run("pd export"), before, "{kind}");
         assert!(!before.contains(in_file), "{kind}: {before}");
         has(&office.run(&format!("{set}; pd export")), &[in_file]);
-        has(&office.run(&set), &["nothing changes"]);
+        has(&office.run(&set), &["no changes\n"]);
         let ids =
             || BTreeSet::from_iter(office.run(&format!("pd {kind} list -q")).lines().map(str::to_owned));
         let known = ids();
@@ -66,7 +66,7 @@ fn levels_members_and_layers_are_changed_by_commands() {
         &office.run(&format!("pd policy level remove ops 1 -q; {levels}")).to_lowercase(),
         &[r#"[[5,"cleo"],[7,"dan"]]"#],
     );
-    has(&office.ends(5, "pd policy level remove ops 3"), &["there is no level 3"]);
+    has(&office.ends(5, "pd policy level remove ops 3"), &["level 3 not found"]);
     let members = office
         .run("pd team set ops --remove bob -q >/dev/null; pd team show ops --jq '.members[].user.summary'");
     assert_eq!(members, "cleo\n");
@@ -77,7 +77,7 @@ fn levels_members_and_layers_are_changed_by_commands() {
     };
     has(
         &office.run("pd schedule layer set primary --remove cleo --dry-run"),
-        &["moves from", "nothing was done"],
+        &["moves from", "no changes were made"],
     );
     assert_eq!(weeks(), "bob cleo dan bob");
     office.run("pd schedule layer set primary --order dan,cleo,bob");
@@ -90,9 +90,9 @@ fn levels_members_and_layers_are_changed_by_commands() {
 fn an_edit_that_cannot_be_applied_changes_nothing_and_keeps_the_text() {
     let office = office();
     let said = office.ends(1, "TMPDIR=$HOME EDITOR='sed -i.bak s/cleo@/nobody@/' pd schedule edit primary");
-    has(&said, &["nobody@example.org", "your text is in"]);
+    has(&said, &["nobody@example.org", "your edits are saved in"]);
     has(&office.run("cat pd-*.toml; pd export --only schedules"), &["nobody@", "cleo@"]);
-    has(&office.ends(2, "EDITOR=false pd team edit ops"), &["nothing was done"]);
+    has(&office.ends(2, "EDITOR=false pd team edit ops"), &["no changes were made"]);
 }
 
 #[test]
@@ -142,10 +142,10 @@ fn who_only_watches_gets_status_updates_and_the_weekly_report() {
     office.run("pd update 2 'it is loud'; pd update 1 'orders are slow'; pd ack 1 2");
     has(&office.told("boss", "disk full"), &["orders are slow"]);
     office.run("as boss pd subscribe --report --service shop");
-    office.told("boss", "The week of 31 December: 0 incidents");
+    office.told("boss", "Week of 31 December: 0 incidents");
     office.go_to("2041-01-14T08:01:00Z");
     has(
-        &office.told("boss", "The week of 7 January: 1 incident"),
+        &office.told("boss", "Week of 7 January: 1 incident"),
         &["shop: 1 incident, acknowledged after", "1 interruption"],
     );
     office.run("as boss pd subscribe --service shop --remove; pd update 1 'all is well'");

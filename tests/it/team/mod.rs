@@ -1,12 +1,23 @@
 //! A team that runs itself, by the real program: joining, signing in, the app, holidays, cover, changes and leaving.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod agenda;
 mod app;
+mod app_incidents;
+mod archived;
 mod calendars;
 mod changes;
+mod contact_methods;
+mod credentials;
+mod html_urls;
+mod major_incident;
+mod messages;
 mod month;
 mod oidc;
+mod proxy;
 mod push;
+mod safe_edits;
 mod sign_in;
+mod spreadsheets;
 
 use pd_kit::office::{LIMIT, Office, has, link};

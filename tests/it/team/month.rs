@@ -62,22 +62,18 @@ fn told_of_shifts(office: &Office, names: &[&str]) {
 fn join(office: &Office, phones: &ntfy::Server, name: &str) {
     has(&office.run("pd check || true"), &[&format!("{name} was invited")]);
     let mut browser = Browser::default();
-    let invitation = browser.open(&link(&office.told(name, "anke invites you"), "/login/link/"));
+    let invitation = browser.open(&link(&office.told(name, "anke invited you"), "/login/link/"));
     let own = browser.press(&invitation, "Sign in", &[]);
-    let own = browser.press(
-        &own,
-        "Add it",
-        &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))],
-    );
-    has(&office.run("pd check || true"), &["has signed in, but answered no test page"]);
+    let own =
+        browser.press(&own, "Add", &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))]);
+    has(&office.run("pd check || true"), &["has signed in but not acknowledged a test page"]);
     browser.press(&own, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
     office.told(name, "est");
     let test_page = || phones.published().into_iter().find(|it| it["topic"] == name);
     office.rig.wait_until("the telephone rings", LIMIT, || test_page().is_some());
     let page = browser.open(test_page().unwrap()["click"].as_str().unwrap());
-    let again = browser.press(&page, "It reached me", &[]);
-    browser.press(&again, "Acknowledge", &[]);
-    browser.open(&office.url("/app/me")).shows(200, &["You answered a test"]);
+    browser.press(&page, "Confirm receipt", &[]);
+    browser.open(&office.url("/app/me")).shows(200, &["✓ Test page acknowledged at"]);
     office.run(&format!("as {name} pd login $(pd user login {name} --jq .url)"));
 }
 
@@ -94,7 +90,7 @@ fn a_holiday(office: &Office, _: &ntfy::Server) {
     let shown = office.run("as bob pd away 'jan 14..jan 20' --dry-run");
     has(
         &shown,
-        &["moves from bob to cleo", "cleo is on call for sun on 14 days in a row", "nothing was done"],
+        &["moves from bob to cleo", "cleo is on call for sun for 14 days in a row", "no changes were made"],
     );
     office.run("as bob pd away 'jan 14..jan 20'");
     office.told("cleo", "You are on call for sun from Mon 14 Jan 13:00");
@@ -104,7 +100,7 @@ fn a_holiday(office: &Office, _: &ntfy::Server) {
     office.told("cleo", "disk full");
     office.run("pd escalate 1");
     office.told("fen", "disk full");
-    has(&office.run("as cleo pd ack 1; pd explain 1"), &["bob", "away"]);
+    has(&office.run("as cleo pd ack 1; pd explain 1"), &["bob", "time off"]);
 }
 
 fn a_cover(office: &Office, _: &ntfy::Server) {
@@ -116,9 +112,9 @@ fn a_cover(office: &Office, _: &ntfy::Server) {
     office.go_to("2041-01-15T15:00:00Z");
     let mut browser = Browser::default();
     let [dan, hana] = [1, 2].map(|place| browser.open(&link(&asked[place], "/cover/")));
-    browser.press(&dan, "Take it", &[]).shows(200, &["It is yours"]);
-    browser.press(&hana, "Take it", &[]).shows(409, &["dan has taken these shifts already"]);
-    has(&office.ends(1, "as hana pd cover accept 1"), &["dan has taken"]);
+    browser.press(&dan, "Accept", &[]).shows(200, &["Cover confirmed"]);
+    browser.press(&hana, "Accept", &[]).shows(409, &["dan has already taken these shifts"]);
+    has(&office.ends(1, "as hana pd cover accept 1"), &["dan has already taken"]);
     office.told("cleo", "dan is");
     assert_eq!(on_call(office, "2041-01-18T20:00+01:00"), "dan");
 }
@@ -128,7 +124,7 @@ fn a_handoff(office: &Office, _: &ntfy::Server) {
     office.go_to("2041-01-16T00:01:00Z");
     has(&office.run("pd oncall"), &["fen"]);
     has(
-        &office.told("fen", "1 incident is open, and cleo has left a note"),
+        &office.told("fen", "1 open incident, and cleo left a note"),
         &["the disk is ordered", "#1 snoozed until"],
     );
     office.run("as fen pd resolve 1");
@@ -138,7 +134,7 @@ fn another_rotation(office: &Office, _: &ntfy::Server) {
     office.go_to("2041-01-22T02:00:00Z");
     let change =
         "as anke pd schedule layer set sun asia --daily ida,eva,fen,gus --hours 8-20 --from 'jan 28 8:00'";
-    has(&office.run(&format!("{change} --dry-run")), &["moves from ida to eva", "nothing was done"]);
+    has(&office.run(&format!("{change} --dry-run")), &["moves from ida to eva", "(dry run)"]);
     office.run(change);
     let days = ["22", "28", "29", "30"].map(|day| on_call(office, &format!("2041-01-{day}T12:00+08:00")));
     assert_eq!(days, ["gus", "ida", "eva", "fen"]);
@@ -156,10 +152,11 @@ fn somebody_leaves(office: &Office, _: &ntfy::Server) {
     has(
         &plan,
         &[
-            "layer asia: the others move up",
+            "layer asia (P",
+            "): the rotation continues without them",
             "level 2 of ops",
-            "incident #2 queue grows: gus",
-            "the session in",
+            "incident #2 queue grows (2): gus",
+            "session P",
         ],
     );
     office.run("as anke pd user offboard fen --give 2=gus --yes");

@@ -1,9 +1,12 @@
 //! Signing in at an identity provider: the shapes of the large ones' tokens, and bad tokens.
 
+use std::time::Duration;
+
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::doubles::oidc::{Account, CLIENT_ID, CLIENT_SECRET, Server, Signature};
 use pd_kit::office::signed_in;
 use pd_kit::rig::browser::{Browser, Page};
+use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
 
 use super::sign_in::ask_for_code;
@@ -72,7 +75,7 @@ fn entra_confirms_no_address_and_may_leave_the_groups_out() {
     company.sign_in(overage).shows(200, &["Bob"]);
     assert_eq!(company.role("bob"), "user");
     let namesake = json!({"sub": "c", "oid": "o-2", "email": "bob@example.org", "groups": ["leads"]});
-    company.sign_in(namesake).shows(403, &["connected to another account"]);
+    company.sign_in(namesake).shows(403, &["linked to another account"]);
 }
 
 #[test]
@@ -82,7 +85,7 @@ fn google_has_no_groups_and_accounts_of_anybody() {
     company.sign_in(bob(&json!({"hd": "example.org", "azp": CLIENT_ID}))).shows(200, &["Bob"]);
     assert_eq!(company.role("bob"), "observer");
     let stranger = bob(&json!({"sub": "2", "email": "eve@example.org", "hd": "example.org"}));
-    company.sign_in(stranger).shows(403, &["ask an administrator for an invitation"]);
+    company.sign_in(stranger).shows(403, &["ask an admin for an invitation"]);
 }
 
 #[test]
@@ -96,8 +99,8 @@ fn okta_has_the_profile_and_the_groups_only_at_its_other_endpoint() {
         ),
         ..Account::default()
     };
-    company.sign_in_as(hana("00u2", &["leads"])).shows(403, &["another account"]);
-    company.sign_in_as(hana("00u1", &["Everyone"])).shows(403, &["no group of [oidc.roles]"]);
+    company.sign_in_as(hana("00u2", &["leads"])).shows(403, &["for a different account"]);
+    company.sign_in_as(hana("00u1", &["Everyone"])).shows(403, &["none of the groups in [oidc.roles]"]);
     company.sign_in_as(hana("00u1", &["ops", "leads"])).shows(200, &["Hana <b>"]);
     has(&company.office.run("pd user show hana"), &["admin", "Asia/Tokyo", "hana@example.org"]);
     company.sign_in_as(hana("00u1", &["ops"])).shows(200, &[]);
@@ -108,14 +111,14 @@ fn okta_has_the_profile_and_the_groups_only_at_its_other_endpoint() {
 fn authentik_confirms_no_address_so_users_connect_their_accounts() {
     let company = Company::new("/application/o/pd/", "");
     let claims = bob(&json!({"email_verified": false}));
-    company.sign_in(claims.clone()).shows(403, &["no confirmed e-mail address", "trust_email"]);
+    company.sign_in(claims.clone()).shows(403, &["did not return a verified email address", "trust_email"]);
     let mut browser = signed_in(&company.office, "bob");
     let own = browser.open(&company.office.url("/app/me"));
-    browser.follow(&own, "Connect your account at Work").shows(200, &["Bob"]);
+    browser.follow(&own, "Link your Work account").shows(200, &["Bob"]);
     company.sign_in(claims.clone()).shows(200, &["Bob"]);
     for (signature, cure) in [
-        (Signature::ByClientSecret, "choose a signing key"),
-        (Signature::Encrypted, "remove the encryption key"),
+        (Signature::ByClientSecret, "select a signing key"),
+        (Signature::Encrypted, "remove the application's encryption key"),
     ] {
         company
             .sign_in_as(Account { claims: claims.clone(), signature, ..Account::default() })
@@ -127,16 +130,17 @@ fn authentik_confirms_no_address_so_users_connect_their_accounts() {
 fn bad_tokens_are_refused_with_the_reason() {
     let (company, now) = (Company::new("", ""), SystemClock::new().now().as_millis() / 1000);
     for (claims, reason) in [
-        (json!({"iss": "https://other.example"}), "is from `https://other.example`"),
-        (json!({"iss": null}), "is from ``"),
-        (json!({"aud": "other"}), "another application"),
-        (json!({"aud": [CLIENT_ID, "other"], "azp": "other"}), "another application"),
-        (json!({"nonce": "earlier"}), "another sign-in"),
-        (json!({"nonce": null}), "another sign-in"),
+        (json!({"iss": "https://other.example"}), "was issued by `https://other.example`"),
+        (json!({"iss": null}), "was issued by ``"),
+        (json!({"aud": "other"}), "audience does not match"),
+        (json!({"aud": [CLIENT_ID, "other"], "azp": "other"}), "audience does not match"),
+        (json!({"aud": [CLIENT_ID, "other"]}), "audience does not match"),
+        (json!({"nonce": "earlier"}), "nonce does not match"),
+        (json!({"nonce": null}), "nonce does not match"),
         (json!({"iat": now - 4000, "exp": now - 400}), "this server's clock shows"),
         (json!({"nbf": now + 1800}), "this server's clock shows"),
-        (json!({"exp": null}), "no times"),
-        (json!({"sub": ""}), "names no account"),
+        (json!({"exp": null}), "missing the `iat` or `exp` claim"),
+        (json!({"sub": ""}), "has no `sub` claim"),
     ] {
         company.sign_in(bob(&claims)).shows(403, &[reason]);
     }
@@ -146,7 +150,7 @@ fn bad_tokens_are_refused_with_the_reason() {
             .shows(403, &["signed"]);
     }
     let callback = company.office.url("/login/oidc/callback?code=stolen&state=guessed");
-    Browser::default().open(&callback).shows(403, &["did not begin in this browser"]);
+    Browser::default().open(&callback).shows(403, &["was not started in this browser"]);
     assert_eq!(company.office.run("pd session list -q"), "");
     company.sign_in(bob(&json!({"iat": now + 60}))).shows(200, &["Bob"]);
 }
@@ -156,7 +160,101 @@ fn a_provider_that_is_away_keeps_nobody_out() {
     let (mut company, mut browser) = (Company::new("", ""), Browser::default());
     company.provider.go_away();
     company.office.rig.restart();
-    company.sign_in(bob(&json!({}))).shows(503, &["Work does not work", "sign in with a code instead"]);
+    company.sign_in(bob(&json!({}))).shows(503, &["Work is unavailable", "sign in with a code instead"]);
     let (page, code, _) = ask_for_code(&company.office, &mut browser, "bob");
     browser.press(&page, "Sign in", &[("code", &code)]).shows(200, &["Nothing needs you"]);
+}
+
+#[test]
+fn okta_verifies_the_email_only_in_userinfo() {
+    let company = Company::new("", "");
+    let account = |verified_email: &str| Account {
+        claims: json!({"sub": "1", "email": "bob@example.org"}),
+        user_info: Some(json!({"sub": "1", "email": verified_email, "email_verified": true})),
+        ..Account::default()
+    };
+    company.sign_in_as(account("other@example.org")).shows(403, &["did not return a verified email address"]);
+    company.sign_in_as(account("bob@example.org")).shows(200, &["Bob"]);
+}
+
+#[test]
+fn the_groups_scope_is_requested_only_from_providers_that_have_it() {
+    for (supported, requested) in
+        [("groups", "openid email profile groups"), ("phone", "openid email profile")]
+    {
+        let company = Company::new("/dex", ROLES);
+        company.provider.publish_scopes(&["openid", "email", "profile", supported]);
+        company.sign_in(bob(&json!({"groups": ["ops"]}))).shows(200, &["Bob"]);
+        assert_eq!(company.provider.requested("scope").unwrap(), requested);
+    }
+}
+
+#[test]
+fn lasting_access_needs_a_recent_authentication_at_the_provider() {
+    let (company, mut browser) = (Company::new("", ""), Browser::default());
+    let authenticated = |ago: Duration| {
+        let auth_time = SystemClock::new().now().minus(ago).as_millis() / 1000;
+        company
+            .provider
+            .vouch_for(Account { claims: bob(&json!({"auth_time": auth_time})), ..Account::default() });
+    };
+    authenticated(Duration::from_hours(24));
+    let login = browser.open(&company.office.url("/app/me"));
+    let own = browser.follow(&login, "Sign in with Work");
+    assert_eq!(company.provider.requested("max_age"), None);
+    let again = browser.press(&own, "Create token", &[("label", "script")]);
+    again.shows(200, &["Sign in again to continue"]);
+    browser.follow(&again, "Sign in with Work").shows(403, &["last authenticated you at"]);
+    assert_eq!(company.provider.requested("max_age").unwrap(), "300");
+    authenticated(Duration::ZERO);
+    let own = browser.follow(&again, "Sign in with Work");
+    browser.press(&own, "Create token", &[("label", "script")]).shows(200, &["Your new token"]);
+}
+
+#[test]
+fn two_tabs_and_a_whole_office_can_sign_in_at_the_same_time() {
+    let (company, mut browser) = (Company::new("", ""), Browser::default());
+    company.provider.vouch_for(Account { claims: bob(&json!({})), ..Account::default() });
+    let provider_urls = [(); 2].map(|()| {
+        let response = Connection::open(&company.office.rig.context().address)
+            .unwrap()
+            .request("GET", "/login/oidc", "", None)
+            .unwrap();
+        let (name, value) = response.header("set-cookie").split(';').next().unwrap().split_once('=').unwrap();
+        browser.cookies.insert(name.to_owned(), value.to_owned());
+        response.header("location").to_owned()
+    });
+    for url in provider_urls {
+        browser.open(&url).shows(200, &["Nothing needs you"]);
+    }
+    assert_eq!(Vec::from_iter(browser.cookies.keys()), ["pd"]);
+    for _ in 0..25 {
+        Browser::default().open(&company.office.url("/login/oidc")).shows(200, &["Nothing needs you"]);
+    }
+}
+
+#[test]
+fn losing_all_groups_demotes_and_offboarding_is_not_undone() {
+    let company = Company::new("", ROLES);
+    let admin = bob(&json!({"groups": ["leads"]}));
+    company.sign_in(admin.clone()).shows(200, &["Bob"]);
+    company.sign_in(bob(&json!({"groups": []}))).shows(403, &["none of the groups in [oidc.roles]"]);
+    assert_eq!(company.role("bob"), "observer");
+    company.office.run("pd user offboard bob --yes");
+    let renamed = bob(&json!({"groups": ["leads"], "email": "robert@example.org"}));
+    for account in [admin.clone(), renamed] {
+        company.sign_in(account).shows(403, &["was removed from pd"]);
+    }
+    company.office.run("pd user invite bob@example.org --print");
+    company.sign_in(admin).shows(200, &[]);
+}
+
+#[test]
+fn a_linked_account_is_announced_and_can_be_unlinked() {
+    let company = Company::new("", "");
+    company.sign_in(bob(&json!({}))).shows(200, &["Bob"]);
+    company.office.told("bob", "An SSO account was linked");
+    company.office.run("pd user unlink bob");
+    company.sign_in(bob(&json!({"email_verified": false}))).shows(403, &[]);
+    has(&company.office.ends(1, "pd user unlink bob"), &["no linked SSO account"]);
 }

@@ -7,7 +7,7 @@ use pd_kit::doubles::web_push::Subscription;
 use pd_kit::office::{office, signed_in};
 use pd_kit::rig::browser::{Browser, Page};
 
-use super::{LIMIT, Office};
+use super::{LIMIT, Office, has};
 
 /// Sends what the script sends.
 fn subscribe(office: &Office, browser: &mut Browser) -> Subscription {
@@ -20,7 +20,7 @@ fn subscribe(office: &Office, browser: &mut Browser) -> Subscription {
         ..own
     };
     browser
-        .press(&form, "Turn push on", &[("address", &format!("{endpoint}#{public}.{auth}"))])
+        .press(&form, "Turn on push", &[("address", &format!("{endpoint}#{public}.{auth}"))])
         .shows(200, &["Push to"]);
     subscription
 }
@@ -35,10 +35,60 @@ fn a_throttled_push_is_sent_again_and_an_ended_subscription_is_told() {
     office.trigger("shop", "disk full");
     office.told("bob", "disk full");
     subscription.service.wait_for(2, LIMIT);
-    office.told("bob", "ush");
-    bob.open(&office.url("/app/me")).shows(200, &["the browser has ended its subscription"]);
+    has(&office.told("bob", "cannot send push notifications"), &["the browser has ended its subscription"]);
+    assert!(!office.run("pd user show bob -o json").contains("web_push"));
     subscribe(&office, &mut bob);
-    assert!(!bob.open(&office.url("/app/me")).text().contains("has ended its subscription"));
+}
+
+#[test]
+fn server_errors_are_retried_with_the_same_id_and_vapid_token() {
+    for status in [500, 502, 504] {
+        let office = office();
+        let subscription = subscribe(&office, &mut signed_in(&office, "bob"));
+        subscription.service.reply_once_with(Reply::Status(status));
+        office.trigger("shop", "disk full");
+        let requests = subscription.service.wait_for(2, LIMIT);
+        let authorization = requests[0].header("authorization");
+        assert_eq!(requests[1].header("authorization"), authorization);
+        let key = authorization.split_once(", k=").unwrap().1;
+        let [first, retry] = [0, 1].map(|index| subscription.read(&requests[index], key)["id"].take());
+        assert!(first.is_string() && first == retry);
+    }
+}
+
+#[test]
+fn the_reason_for_a_rejected_push_is_logged() {
+    let office = office();
+    let subscription = subscribe(&office, &mut signed_in(&office, "bob"));
+    subscription.service.reply_with(Reply::Error(403, r#"{"reason":"BadJwtToken"}"#));
+    office.trigger("shop", "disk full");
+    office.told("bob", "cannot send push notifications");
+    has(&office.rig.output(), &["BadJwtToken"]);
+}
+
+#[test]
+fn push_survives_applying_an_older_file_and_a_renewed_subscription() {
+    let office = office();
+    office.run("pd export > team.toml");
+    let mut bob = signed_in(&office, "bob");
+    subscribe(&office, &mut bob);
+    office.run("pd apply -f team.toml --yes");
+    office.wait(Duration::from_hours(1));
+    let renewed = subscribe(&office, &mut bob);
+    office.trigger("shop", "disk full");
+    renewed.service.wait_for(1, LIMIT);
+}
+
+#[test]
+fn an_evicted_session_takes_its_push_subscription_along() {
+    let office = office();
+    subscribe(&office, &mut signed_in(&office, "bob"));
+    office.wait(Duration::from_hours(48));
+    for _ in 0..20 {
+        signed_in(&office, "bob");
+    }
+    office.told("bob", "turned off push notifications");
+    assert!(!office.run("pd user show bob -o json").contains("web_push"));
 }
 
 #[test]

@@ -19,7 +19,7 @@ fn office(config: &str) -> Office {
 /// Asks for a code by mail; returns the page that takes it, the code, and its link.
 pub(super) fn ask_for_code(office: &Office, browser: &mut Browser, name: &str) -> (Page, String, String) {
     let page = browser.open(&office.url("/login"));
-    let page = browser.press(&page, "Send it by mail", &[("email", &format!("{name}@example.org"))]);
+    let page = browser.press(&page, "Send code by email", &[("email", &format!("{name}@example.org"))]);
     let mail = office.told(name, "Sign in to pd with");
     (page, mail.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned(), link(&mail, "/login/link/"))
 }
@@ -30,18 +30,18 @@ fn a_code_works_once_within_ten_minutes_and_for_its_user_only() {
     let (page, code, url) = ask_for_code(&office, &mut browser, "bob");
     browser
         .press(&page, "Sign in", &[("code", &code), ("email", "ann@localhost")])
-        .shows(403, &["this code is wrong"]);
+        .shows(403, &["the code is incorrect"]);
     let typed = [("code", &*code.to_lowercase()), ("email", " Bob@Example.org")];
     browser.press(&page, "Sign in", &typed).shows(200, &["Nothing needs you"]);
     let mut other = Browser::default();
-    other.press(&page, "Sign in", &typed).shows(403, &["this code is wrong, used or too old"]);
-    other.open(&url).shows(403, &["it was used at"]);
+    other.press(&page, "Sign in", &typed).shows(403, &["the code is incorrect, expired, or already used"]);
+    other.open(&url).shows(403, &["it was already used on"]);
     let (page, code, url) = ask_for_code(&office, &mut other, "bob");
     office.wait(Duration::from_mins(10));
     other.press(&page, "Sign in", &[("code", &code)]).shows(403, &[]);
     other.open(&url).shows(403, &["it has expired"]);
     assert!(other.cookies.is_empty());
-    has(&office.rig.output(), &["sign-in refused"]);
+    has(&office.rig.output(), &["sign-in denied"]);
     assert!(!office.rig.output().contains(url.rsplit('/').next().unwrap()));
 }
 
@@ -50,7 +50,7 @@ fn no_answer_tells_whether_a_user_exists() {
     let (office, mut browser) = (office(""), Browser::default());
     let [known, unknown] = ["bob@example.org", "eve@example.org"].map(|email| {
         let page = browser.open(&office.url("/login"));
-        let asked = browser.press(&page, "Send it by mail", &[("email", email)]);
+        let asked = browser.press(&page, "Send code by email", &[("email", email)]);
         let tried = browser.press(&asked, "Sign in", &[("code", "0000-0000")]);
         [asked, tried].map(|page| (page.status, page.html.replace(email, "")))
     });
@@ -64,14 +64,14 @@ fn guessing_ends_a_code_is_told_and_limited_but_locks_nobody_out() {
     for _ in 0..5 {
         guesser.press(&page, "Sign in", &[("code", "0000-0000")]).shows(403, &[]);
     }
-    office.told("bob", "Somebody has tried wrong codes");
+    office.told("bob", "Someone tried to sign in to pd as you with incorrect codes");
     guesser.press(&page, "Sign in", &[("code", &code)]).shows(403, &[]);
     let is_limited = |_| guesser.press(&page, "Sign in", &[("code", "0000-0000")]).status == 429;
     assert!((0..45).any(is_limited));
     // From the same address.
     let mut bob = Browser::default();
     let page = bob.open(&url);
-    bob.press(&page, "Sign in", &[]).shows(200, &["Page somebody"]);
+    bob.press(&page, "Sign in", &[]).shows(200, &["Page someone"]);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn guessing_from_many_addresses_stores_next_to_nothing_and_pages_go_on() {
                     let [.., b, c, d] = guesses.fetch_add(1, Ordering::Relaxed).to_be_bytes();
                     let headers = format!("x-forwarded-for: 10.{b}.{c}.{d}\r\n");
                     let mut guesser = Browser { headers, ..Browser::default() };
-                    let asked = guesser.press(&page, "Send it by mail", &[]);
+                    let asked = guesser.press(&page, "Send code by email", &[]);
                     assert_ne!(guesser.press(&asked, "Sign in", &[("code", "0000-0000")]).status, 200);
                 }
             });
@@ -114,30 +114,30 @@ fn an_invitation_works_once_within_a_week_and_opening_it_does_nothing() {
     let (office, mut browser) = (office(""), Browser::default());
     let invite = || office.run("pd user invite bob --print --jq .url").trim().to_owned();
     let (replaced, old) = (invite(), invite());
-    browser.open(&replaced).shows(403, &["a newer one has replaced it"]);
-    browser.open(&format!("{}aaaa", &old[..old.len() - 8])).shows(403, &["it is damaged"]);
+    browser.open(&replaced).shows(403, &["was replaced by a newer one"]);
+    browser.open(&format!("{}aaaa", &old[..old.len() - 8])).shows(403, &["the token is malformed"]);
     office.wait(Duration::from_hours(7 * 24));
     browser.open(&old).shows(403, &["it has expired"]);
     let url = invite();
     Browser::default().open(&url).shows(200, &["as Bob"]);
     let page = browser.open(&url);
-    browser.press(&page, "Sign in", &[]).shows(200, &["add your telephone"]);
-    Browser::default().press(&page, "Sign in", &[]).shows(403, &["it was used at"]);
+    browser.press(&page, "Sign in", &[]).shows(200, &["add a contact method"]);
+    Browser::default().press(&page, "Sign in", &[]).shows(403, &["it was already used on"]);
 }
 
 #[test]
 fn sessions_are_listed_and_end_by_a_command_with_their_user_or_unused() {
     let mut office = office("");
     let home = office.url("/app/me");
-    let is_in = |browser: &Browser| browser.clone().open(&home).text().contains("How pages reach you");
+    let is_in = |browser: &Browser| browser.clone().open(&home).text().contains("Contact methods");
     let mut first = signed_in(&office, "bob");
     let (second, third) = (signed_in(&office, "bob"), signed_in(&office, "bob"));
     let own = first.open(&office.url("/app/me"));
-    first.press(&own, "Yes, end it", &[]).shows(200, &["That session has ended"]);
+    first.press(&own, "Yes, revoke", &[]).shows(200, &["Session revoked"]);
     assert_eq!([&first, &second, &third].map(is_in), [true, false, true]);
     assert_eq!(office.run("pd session list -q").lines().count(), 2);
     office.run("pd session end --user bob");
-    first.open(&office.url("/app/me")).shows(200, &["Your session has ended"]);
+    first.open(&office.url("/app/me")).shows(200, &["Your session has expired or was revoked"]);
 
     let (used, unused) = (signed_in(&office, "bob"), signed_in(&office, "bob"));
     office.wait(Duration::from_hours(89 * 24));
@@ -172,8 +172,8 @@ fn a_cookie_is_no_token_and_adds_no_telephone_later() {
     );
     office.wait(Duration::from_mins(10));
     browser
-        .press(&own, "Add it", &[("address", "https://ntfy.example/mine")])
-        .shows(200, &["Sign in once more"]);
+        .press(&own, "Add", &[("address", "https://ntfy.example/mine")])
+        .shows(200, &["Sign in again to continue"]);
     let code = office.run("pd user login bob --jq .code");
     let page = browser.open(&office.url("/login?next=//other.example"));
     let typed = [("email", "bob@example.org"), ("code", code.trim())];
@@ -185,7 +185,7 @@ fn every_page_of_the_table_needs_a_session_and_lets_an_observer_in_as_it_says() 
     let office = office("");
     office.run("pd user set bob --role observer");
     let cookie = format!("cookie: pd={}\r\n", signed_in(&office, "bob").cookies["pd"]);
-    for route in pd_api::routes::page_table() {
+    for route in pd_app::page_table() {
         let ask = |cookie: &str| {
             let (path, headers) = (
                 route.path.replace("{id}", "PNOBODY").replace("{number}", "1"),
@@ -221,13 +221,13 @@ fn a_terminal_is_admitted_in_a_browser_and_signs_out() {
     let page = browser.open(&link(&screen.text(), "/login/terminal"));
     let code = office.run("pd user login bob --jq .code");
     let page = browser.press(&page, "Sign in", &[("email", "bob@example.org"), ("code", code.trim())]);
-    browser.press(&page, "Admit it", &[]).shows(200, &["It is admitted"]);
+    browser.press(&page, "Authorize", &[]).shows(200, &["CLI authorized"]);
     assert_eq!(screen.exit_code(), Some(0), "{}", screen.text());
     has(
         &office.run("as bob pd user show me; as bob pd session list; cp -r homes/bob homes/copy"),
-        &["Bob", "(this one)"],
+        &["Bob", "(current)"],
     );
     has(&office.run("as bob pd logout"), &["signed out"]);
     office.ends(4, "as copy pd list");
-    has(&office.ends(1, "pd logout"), &["not from `pd login`"]);
+    has(&office.ends(1, "pd logout"), &["not issued by `pd login`"]);
 }

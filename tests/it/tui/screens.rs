@@ -62,7 +62,7 @@ fn each_screen_shows_what_the_server_has() {
     screen.wait_for_text("60 min 1");
     screen.type_keys("6");
     screen.wait_for_text("incidents");
-    screen.wait_for_text("all done");
+    screen.wait_for_text("caught up");
     screen.type_keys("4");
     screen.wait_for_text("OUTCOME");
     assert_eq!(rig.trigger("beta").status, 202);

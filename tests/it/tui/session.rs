@@ -38,13 +38,13 @@ fn filter_acknowledge_undo_and_a_server_that_goes_and_comes() {
     screen.type_keys("a");
     screen.wait_for_text("acknowledge #2, #1?");
     screen.type_keys("a");
-    screen.wait_for_text("acknowledged #2, #1 (z undoes it)");
+    screen.wait_for_text("acknowledged #2, #1 (z to undo)");
     screen.wait("both are acknowledged", || statuses(&rig, "alpha") == ["acknowledged"; 2]);
     assert_eq!(statuses(&rig, "beta"), ["triggered"]);
     screen.wait_for_text("◐A");
 
     screen.type_keys("z");
-    screen.wait_for_text("undid acknowledge of #");
+    screen.wait_for_text("undid the acknowledgment of #");
     screen.wait("both are as before", || statuses(&rig, "alpha") == ["triggered"; 2]);
 
     rig.kill9();
@@ -74,7 +74,7 @@ fn pd_alone_opens_it_and_a_note_is_written_in_the_editor() {
     let mut screen = Screen::run_pd(&rig, 80, 24, &[], &[editor, ("TMPDIR", "."), ("BROWSER", "echo >seen")]);
     screen.wait_for_text("disk of alpha-1 is full");
     screen.type_keys("n");
-    screen.wait_for_text("wrote a note on #1");
+    screen.wait_for_text("added a note to #1");
     let notes = rig.list("/incidents/1/notes", "notes");
     assert_eq!(notes[0]["content"], "restarted the replica");
     screen.type_keys("\r");
@@ -104,9 +104,9 @@ fn it_stops_and_goes_on_and_leaves_the_terminal_as_it_was() {
     screen.wait_for_text("disk of alpha-1 is full");
     // It still reads keys.
     screen.type_keys("?");
-    screen.wait_for_text("Act on the incident");
+    screen.wait_for_text("keys: incidents");
     screen.type_keys("q");
-    screen.wait_until_gone("Act on the incident");
+    screen.wait_until_gone("keys: incidents");
 
     screen.signal(Signal::TSTP);
     screen.wait("it stops when it is told to", || screen.is_stopped() && !screen.is_full_screen());
@@ -133,7 +133,7 @@ fn nothing_to_do_costs_nearly_nothing() {
 fn a_token_that_is_not_accepted_is_said() {
     let rig = server_with_incidents(&[]);
     let mut screen = Screen::run_pd(&rig, 160, 24, &["tui"], &[("PD_TOKEN", "nobody-has-this-token")]);
-    screen.wait_for_text("the token is not accepted");
+    screen.wait_for_text("token rejected");
     screen.type_keys("q");
     assert_eq!(screen.exit_code(), Some(0));
 }
@@ -163,7 +163,7 @@ fn the_palette_goes_to_another_context() {
     let mut screen = Screen::with_size(&pd, 100, 24);
     screen.wait_for_text("disk of alpha-1 is full");
     screen.type_keys(":ctx broken\r");
-    screen.wait_for_text("cannot get the token of context `broken`");
+    screen.wait_for_text("cannot get the token for context `broken`");
     screen.wait_for_text("disk of alpha-1 is full");
     screen.type_keys(":ctx lab\r");
     screen.wait_for_text("disk of gamma-1 is full");

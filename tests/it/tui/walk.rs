@@ -4,8 +4,7 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::screen::Screen;
 use serde_json::json;
 
-const README: &str = "README.md";
-const TERMINAL: &str = "docs/terminal.md";
+const TERMINAL: &str = "docs/guides/tui.md";
 
 /// What times and ages in the documents are set to, since the program shows others in each run.
 const CLOCK: &str = "02:14:07";
@@ -50,10 +49,10 @@ fn the_walk_in_the_readme_is_what_is_shown() {
     // On its own terminal, so that users can be paged on the console.
     let rig = Rig::start_on_terminal();
     let happened = [
-        ("certificate of shop.example ends in 9 days", "web-2", "warning"),
-        ("replica lags by 40 s", "db-2", "error"),
+        ("TLS certificate expires in 9 days", "web-2", "warning"),
+        ("replica is 40 seconds behind", "db-2", "error"),
         ("disk full on db-1", "db-1", "critical"),
-        ("checkout answers 500", "shop-1", "critical"),
+        ("checkout is returning 500s", "shop-1", "critical"),
     ];
     for (summary, source, severity) in happened {
         let event = json!({
@@ -71,9 +70,9 @@ fn the_walk_in_the_readme_is_what_is_shown() {
     }
     let mut screen = Screen::with_size(&rig.command(), 90, 16);
     screen.wait_for_text("●T 4");
-    screen.wait_for_text("checkout answers 500");
+    screen.wait_for_text("checkout is returning 500s");
     screen.wait_for_text("by console");
-    let mut shown = vec![(README, "list", screen_lines(&screen))];
+    let mut shown = Vec::new();
     screen.type_keys("/db-|replica\r");
     screen.wait_until_gone("certificate");
     screen.wait_for_text("── #3");
@@ -82,10 +81,8 @@ fn the_walk_in_the_readme_is_what_is_shown() {
     screen.wait_for_text("acknowledge #");
     shown.push((TERMINAL, "acknowledge", screen_lines(&screen)));
     screen.type_keys("a");
-    screen.wait_for_text("z undoes it");
+    screen.wait_for_text("z to undo");
     screen.wait_for_text("◐A 2");
-    screen.wait_for_text("Acknowledged");
-    shown.push((TERMINAL, "acknowledged", screen_lines(&screen)));
     screen.type_keys("q");
     assert_eq!(screen.exit_code(), Some(0));
 

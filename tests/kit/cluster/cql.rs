@@ -67,6 +67,11 @@ pub fn rows(node: IpAddr, query: &str, limit: Duration) -> Result<u32> {
     }
 }
 
+/// An opaque value that is equal on nodes with the same schema.
+pub(super) fn schema_version(node: IpAddr, limit: Duration) -> Result<Vec<u8>> {
+    run_statement(node, None, "SELECT schema_version FROM system.local", Consistency::One, limit)
+}
+
 /// Runs a statement on a new connection, and returns the body of the answer.
 fn run_statement(
     node: IpAddr,

@@ -109,6 +109,13 @@ impl Cluster {
         self.for_each_node(&powered, Node::remove_power_supply);
         self.start_nodes(&all);
         self.wait_until_whole(RECOVERY_TIMEOUT);
+        if self.wait_for_schema_agreement().is_err() {
+            // A restarted node pulls the schema from all peers again.
+            self.kill(&all);
+            self.start_nodes(&all);
+            self.wait_until_whole(RECOVERY_TIMEOUT);
+            self.wait_for_schema_agreement().unwrap_or_else(|error| panic!("{error}\n{}", self.logs()));
+        }
     }
 
     fn for_each_node(&self, nodes: &[u8], mut what: impl FnMut(&mut Node)) {

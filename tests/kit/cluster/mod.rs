@@ -45,6 +45,8 @@ const RING_TIMEOUT: Duration = Duration::from_secs(150);
 const STARTS_MAX: u32 = 4;
 /// After this long without success, a change of the schema makes nodes ask for missing tables.
 const SCHEMA_CHANGE_INTERVAL: Duration = Duration::from_secs(10);
+/// How long nodes that reach each other may take to agree on the schema.
+const SCHEMA_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long each network operation of a statement may take.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The table whose writes show that the cluster is complete.
@@ -118,7 +120,8 @@ impl Cluster {
             }
             // Nodes that start together on a busy machine may fail to find each other for many minutes. Starting them
             // again is quicker.
-            match cluster.see_each_other(&NODES.collect::<Vec<_>>(), Consistency::All, RING_TIMEOUT) {
+            let ring = cluster.see_each_other(&NODES.collect::<Vec<_>>(), Consistency::All, RING_TIMEOUT);
+            match ring.and_then(|()| cluster.wait_for_schema_agreement()) {
                 Ok(()) => return Ok(cluster),
                 Err(said) => assert!(attempts < STARTS_MAX, "{said}\n{}", cluster.logs()),
             }
@@ -190,6 +193,21 @@ impl Cluster {
             }
         }
         Ok(())
+    }
+
+    /// Without schema agreement, writes still succeed, but every `CREATE` through a driver times out.
+    fn wait_for_schema_agreement(&self) -> Result<(), String> {
+        let mut versions = Vec::new();
+        let agree = poll(SCHEMA_TIMEOUT, || {
+            let version = |number| cql::schema_version(self.address(number), STATEMENT_TIMEOUT).ok();
+            versions = NODES.map(version).collect();
+            let agree = versions.iter().all(|version| version.is_some() && *version == versions[0]);
+            if !agree {
+                std::thread::sleep(Duration::from_millis(200));
+            }
+            agree
+        });
+        if agree { Ok(()) } else { Err(format!("the nodes disagree on the schema: {versions:02x?}")) }
     }
 
     pub fn logs(&self) -> String {

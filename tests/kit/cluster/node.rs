@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
 
 use rustix::process::Signal;
 
@@ -23,6 +24,8 @@ pub struct Node {
     /// The prefix that runs a command in its network namespace.
     enter_namespace: String,
     command: String,
+    /// Runs a Java class from Cassandra's jars.
+    java: String,
     /// The configuration without what a simulated power supply requires.
     configuration: String,
 }
@@ -83,6 +86,7 @@ impl Node {
             power_supply: None,
             enter_namespace: entry,
             command,
+            java: format!("{} -cp '{}'", common.tools.java.display(), common.tools.jars),
             configuration,
         }
     }
@@ -160,6 +164,38 @@ impl Node {
             .replace("AllowAllAuthenticator", "PasswordAuthenticator")
             .replace("AllowAllAuthorizer", "CassandraAuthorizer")
             + &settings;
+    }
+
+    /// Makes [`nodetool`](Self::nodetool) work from the next start on. JMX listens on the loopback address only.
+    pub fn enable_jmx(&self) {
+        let path = self.home.join("jvm.options");
+        let options =
+            fs::read_to_string(&path).unwrap().replace("mbean_registration=true", "mbean_registration=false");
+        fs::write(path, format!("{options}-Dcassandra.jmx.local.port={}\n", self.jmx_port())).unwrap();
+    }
+
+    /// Without root, all nodes share one loopback address.
+    fn jmx_port(&self) -> u16 {
+        17_190 + u16::from(self.number)
+    }
+
+    /// Runs Cassandra's `nodetool` against this node.
+    pub fn nodetool(&self, arguments: &str) -> Output {
+        let node_options = fs::read_to_string(self.home.join("jvm.options")).unwrap();
+        let module_options: Vec<_> = node_options.lines().filter(|line| line.starts_with("--add-")).collect();
+        // It keeps a history in the home directory.
+        let options = format!(
+            "-Xmx128M -XX:TieredStopAtLevel=1 -Duser.home='{}' {}",
+            self.home.display(),
+            module_options.join(" ")
+        );
+        let script = format!(
+            "{} {} {options} org.apache.cassandra.tools.NodeTool -h 127.0.0.1 -p {} {arguments}",
+            self.enter_namespace,
+            self.java,
+            self.jmx_port()
+        );
+        Command::new("bash").args(["-c", &script]).output().unwrap()
     }
 
     /// Adds a line to `cassandra.yaml` from the next start on.

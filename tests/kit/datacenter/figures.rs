@@ -7,6 +7,7 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use serde_json::Value;
 
+use super::buffering::Buffering;
 use super::installation::Installation;
 use super::load_senders::Sent;
 use crate::rig::poll;
@@ -68,6 +69,8 @@ pub struct Figures {
     page_max: Duration,
     /// From the quorum's return until each server had accepted an event.
     recovered: Option<Duration>,
+    /// `None` without an outage buffer.
+    buffering: Option<Buffering>,
 }
 
 impl Figures {
@@ -135,6 +138,7 @@ impl Figures {
             longest_gap: longest_gap(told.first.values().copied(), times),
             page_max: accepted.iter().filter_map(page).max().unwrap_or_default(),
             recovered: (impact == Impact::Outage).then(|| recovered(sent, installation.servers.len(), times)),
+            buffering: installation.has_buffer().then(|| Buffering::collect(installation, sent, &told.first)),
         }
     }
 
@@ -163,6 +167,7 @@ impl Figures {
     /// Broken promises and exceeded bounds.
     pub fn broken(&self) -> Vec<String> {
         let mut found = self.broken_promises();
+        found.extend(self.buffering.iter().flat_map(Buffering::broken));
         let mut hold = |what: &str, value: Duration, max: Duration| {
             if value > max {
                 found.push(format!("{what}: {} > {} s", seconds(value), max.as_secs()));
@@ -217,6 +222,9 @@ impl fmt::Display for Figures {
             seconds(self.longest_gap),
             seconds(self.page_max),
         )?;
+        if let Some(buffering) = &self.buffering {
+            write!(f, "; {buffering}")?;
+        }
         match self.recovered {
             Some(Duration::MAX) => f.write_str("; never accepting again"),
             Some(recovered) => write!(f, "; accepting again after {}", seconds(recovered)),

@@ -48,6 +48,11 @@ impl Installation {
         Self::start_adjusted(cluster, homes, mailed, more, &|rig| rig.add_arguments(told))
     }
 
+    /// As [`Self::start`], with more lines of configuration.
+    pub fn start_configured(cluster: &Cluster, more: &str) -> Self {
+        Self::start_told(cluster, &DATACENTERS, EMAIL_USERS, (&[], more))
+    }
+
     /// As [`Self::start`], with the program of another release.
     pub fn start_program(cluster: &Cluster, program: &str) -> Self {
         Self::start_adjusted(cluster, &DATACENTERS, EMAIL_USERS, "", &|rig| rig.set_program(program))
@@ -158,6 +163,11 @@ impl Installation {
             });
             assert!(ready, "a server is not ready: {seen}\n{}", rig.output());
         }
+    }
+
+    pub(super) fn has_buffer(&self) -> bool {
+        status(&self.servers[0])
+            .is_some_and(|status| status.process.buffer.is_some_and(|buffer| buffer.enabled))
     }
 
     /// The index of the server that does the work; 0 if none reports that.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
+use pd_wire::status::BUFFERED_HEADER;
 
 use super::scenario::Pace;
 use crate::rig::event;
@@ -34,6 +35,7 @@ pub(super) struct Response {
     pub(super) status: u16,
     /// Whether it had `Retry-After`.
     pub(super) has_retry_after: bool,
+    pub(super) is_buffered: bool,
 }
 
 impl Sent {
@@ -126,6 +128,7 @@ impl Target {
             let answer = answer.map(|answer| Response {
                 status: answer.status,
                 has_retry_after: !answer.header("retry-after").is_empty(),
+                is_buffered: !answer.header(BUFFERED_HEADER).is_empty(),
             });
             if answer.is_none() {
                 connection = None;

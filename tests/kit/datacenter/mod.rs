@@ -4,6 +4,7 @@
 //! must never happen, however slow the machine is.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod buffering;
 pub mod demo;
 mod drills;
 mod figures;

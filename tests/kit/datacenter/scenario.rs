@@ -9,7 +9,7 @@ use super::figures::{Figures, Impact, Times};
 use super::installation::Installation;
 use super::load_senders::LoadSenders;
 use crate::cluster::cql::{self, Consistency};
-use crate::cluster::{Cluster, DATACENTERS, Datacenter, NODES};
+use crate::cluster::{Cluster, DATACENTERS, Datacenter, Member, NODES};
 use crate::rig::poll;
 use crate::rig::power::Unsynced;
 
@@ -48,6 +48,10 @@ pub enum Failure {
     PartitionOneWay,
     QuorumKilled,
     QuorumFrozen,
+    /// A server cannot reach any node.
+    ServerCutOff,
+    /// The quorum is lost, and halfway through a server is killed and restarted.
+    RestartInOutage,
     PowerLost,
     /// The servers of an earlier release are replaced one by one, and the format is switched. Not in [`Self::ALL`].
     Upgrade,
@@ -55,7 +59,7 @@ pub enum Failure {
 
 impl Failure {
     /// All failures, the quick ones first.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::DatacenterFrozen,
         Self::PreferredFrozen,
         Self::ServerKilled,
@@ -63,10 +67,12 @@ impl Failure {
         Self::Partition,
         Self::PartitionOneWay,
         Self::QuorumFrozen,
+        Self::ServerCutOff,
         Self::NodeKilled,
         Self::DatacenterKilled,
         Self::SiteLost,
         Self::QuorumKilled,
+        Self::RestartInOutage,
         Self::PowerLost,
     ];
 
@@ -83,22 +89,29 @@ impl Failure {
             Self::PartitionOneWay => "partition-one-way",
             Self::QuorumKilled => "quorum-killed",
             Self::QuorumFrozen => "quorum-frozen",
+            Self::ServerCutOff => "server-cut-off",
+            Self::RestartInOutage => "restart-in-outage",
             Self::PowerLost => "power-lost",
             Self::Upgrade => "upgrade",
         }
     }
 
     fn impact(self) -> Impact {
-        if matches!(self, Self::QuorumKilled | Self::QuorumFrozen) { Impact::Outage } else { Impact::StaysUp }
+        match self {
+            Self::QuorumKilled | Self::QuorumFrozen | Self::ServerCutOff | Self::RestartInOutage => {
+                Impact::Outage
+            }
+            _ => Impact::StaysUp,
+        }
     }
 
     /// Whether it needs a network that can drop packets.
     pub fn parts(self) -> bool {
-        matches!(self, Self::Partition | Self::PartitionOneWay)
+        matches!(self, Self::Partition | Self::PartitionOneWay | Self::ServerCutOff)
     }
 
     fn affects_server(self) -> bool {
-        matches!(self, Self::ServerKilled | Self::ServerFrozen | Self::SiteLost)
+        matches!(self, Self::ServerKilled | Self::ServerFrozen | Self::SiteLost | Self::RestartInOutage)
     }
 }
 
@@ -128,7 +141,13 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
     let broken = clock.now();
     course.inject();
     let asleep = failure == Failure::ServerFrozen;
-    std::thread::sleep(if asleep { pace.asleep } else { pace.during });
+    let half = if asleep { pace.asleep } else { pace.during } / 2;
+    std::thread::sleep(half);
+    if failure == Failure::RestartInOutage {
+        course.server().restart_without_database();
+        load.redirect(course.installation.addresses());
+    }
+    std::thread::sleep(half);
     let mended = course.repair(&load, &clock);
     std::thread::sleep(pace.after);
     let stopped = clock.now();
@@ -172,7 +191,11 @@ impl Scenario<'_> {
             Failure::PartitionOneWay => {
                 cluster.drop_packets(&Datacenter::One.members(), &Datacenter::Two.members())
             }
-            Failure::QuorumKilled => cluster.kill(&QUORUM),
+            Failure::QuorumKilled | Failure::RestartInOutage => cluster.kill(&QUORUM),
+            Failure::ServerCutOff => {
+                let nodes: Vec<_> = NODES.map(Member::Node).collect();
+                cluster.partition(&[Member::Place(self.datacenter(0))], &nodes);
+            }
             Failure::QuorumFrozen => cluster.freeze(&QUORUM),
             Failure::PowerLost => cluster.cut_power(Datacenter::One.nodes(), Unsynced::Lost),
             Failure::Upgrade => {}
@@ -200,7 +223,7 @@ impl Scenario<'_> {
         match self.failure {
             Failure::ServerFrozen => self.server().signal(rustix::process::Signal::CONT),
             Failure::DatacenterFrozen | Failure::PreferredFrozen => cluster.thaw(&all),
-            Failure::Partition | Failure::PartitionOneWay => cluster.heal(),
+            Failure::Partition | Failure::PartitionOneWay | Failure::ServerCutOff => cluster.heal(),
             Failure::NodeKilled | Failure::DatacenterKilled | Failure::PowerLost => cluster.spawn_nodes(&all),
             Failure::ServerKilled | Failure::SiteLost => {
                 cluster.spawn_nodes(&all);
@@ -208,7 +231,7 @@ impl Scenario<'_> {
                 load.redirect(self.installation.addresses());
             }
             Failure::Upgrade => self.upgrade(load),
-            Failure::QuorumKilled | Failure::QuorumFrozen => {
+            Failure::QuorumKilled | Failure::QuorumFrozen | Failure::RestartInOutage => {
                 cluster.thaw(&all);
                 cluster.spawn_nodes(&all);
                 let write = "INSERT INTO pd_cluster.health (id, at) VALUES (1, now())";

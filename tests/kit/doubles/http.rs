@@ -35,6 +35,8 @@ pub enum Reply {
     LargeBody(usize),
     /// 200 with this body.
     Text(&'static str),
+    /// This status with this body.
+    Error(u16, &'static str),
 }
 
 /// A complete request, whatever the response was.
@@ -175,6 +177,10 @@ async fn serve(stream: TcpStream, record: &Shared<Record>, connection: usize) ->
             Reply::Redirect(status, to) => write_head(out, status, &format!("location: {to}\r\n"), 0).await?,
             Reply::Text(text) => {
                 write_head(out, 200, "", text.len()).await?;
+                out.write_all(text.as_bytes()).await?;
+            }
+            Reply::Error(status, text) => {
+                write_head(out, status, "", text.len()).await?;
                 out.write_all(text.as_bytes()).await?;
             }
             Reply::Reset => return out.set_zero_linger(),

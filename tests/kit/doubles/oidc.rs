@@ -55,6 +55,8 @@ struct Record {
     /// The query of the request to which each unused code was the answer.
     codes: BTreeMap<String, BTreeMap<String, String>>,
     is_away: bool,
+    scopes_supported: Option<Vec<String>>,
+    last_query: BTreeMap<String, String>,
 }
 
 pub struct Server {
@@ -73,6 +75,8 @@ impl Server {
             other_key: new_key(),
             codes: BTreeMap::new(),
             is_away: false,
+            scopes_supported: None,
+            last_query: BTreeMap::new(),
         });
         let shared = record.clone();
         let running = ServerThread::start(move |stream| {
@@ -91,6 +95,16 @@ impl Server {
 
     pub fn vouch_for(&self, account: Account) {
         self.record.with(|record| record.account = account);
+    }
+
+    pub fn publish_scopes(&self, scopes: &[&str]) {
+        self.record
+            .with(|record| record.scopes_supported = Some(scopes.iter().map(ToString::to_string).collect()));
+    }
+
+    /// A parameter of the latest authorization request.
+    pub fn requested(&self, name: &str) -> Option<String> {
+        self.record.with(|record| record.last_query.get(name).cloned())
     }
 
     pub fn replace_key(&self) {
@@ -134,6 +148,7 @@ impl Record {
                     "token_endpoint": format!("{base}/token"),
                     "userinfo_endpoint": format!("{base}/userinfo"),
                     "jwks_uri": format!("{base}/keys"),
+                    "scopes_supported": self.scopes_supported,
                 }),
             ),
             "keys" => {
@@ -148,6 +163,7 @@ impl Record {
                 let code = format!("code-for-{}", query["nonce"]);
                 let location =
                     format!("Location: {}?code={code}&state={}\r\n", query["redirect_uri"], query["state"]);
+                self.last_query.clone_from(&query);
                 self.codes.insert(code, query);
                 return (302, location, Value::Null);
             }

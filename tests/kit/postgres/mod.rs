@@ -38,7 +38,7 @@ pub fn find_program(name: &str) -> PathBuf {
         fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten().map(|it| it.path().join("bin"));
     let places = std::env::split_paths(&path).chain(debian).chain([PathBuf::from("/usr/sbin")]);
     let found = places.map(|place| place.join(name)).find(|file| file.is_file());
-    found.unwrap_or_else(|| panic!("`{name}` is not installed: see docs/testing.md"))
+    found.unwrap_or_else(|| panic!("`{name}` is not installed: see docs/design/testing.md"))
 }
 
 /// The directory of PostgreSQL's programs.

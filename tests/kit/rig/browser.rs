@@ -134,6 +134,7 @@ fn attribute(tag: &str, name: &str) -> Option<String> {
 }
 
 fn unescape(html: &str) -> String {
-    let entities = [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&")];
+    let entities =
+        [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&"), ("&amp;", "&")];
     entities.into_iter().fold(html.to_owned(), |text, (entity, sign)| text.replace(entity, sign))
 }

@@ -35,7 +35,7 @@ impl Chromium {
         Command::new("chromium")
             .arg("--version")
             .output()
-            .expect("`chromium` must be installed: see docs/testing.md");
+            .expect("`chromium` must be installed: see docs/design/testing.md");
         let (profile, mut command) = (TempDir::new().unwrap(), Command::new("sh"));
         command.args(["-c", START]).env("HOME", profile.path());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

@@ -47,5 +47,6 @@ impl Rig {
         }
         self.preload(BUILT.get_or_init(|| compile("clock.c", "libclock.so", &flags)));
         self.set_env(variable, value);
+        self.set_env("PD_TEST_IGNORE_CLOCK_SKEW", "1");
     }
 }

@@ -79,7 +79,7 @@ impl Connection {
     }
 
     /// `head` has all lines before the empty one.
-    pub(super) fn send(&mut self, head: &str, body: &[u8]) -> io::Result<Response> {
+    pub fn send(&mut self, head: &str, body: &[u8]) -> io::Result<Response> {
         self.stream.get_mut().write_all(&[head.as_bytes(), b"\r\n", body].concat())?;
         self.read_response()
     }

@@ -61,6 +61,7 @@ pub struct Rig {
     power: Option<SyncTracker>,
     server: Option<Server>,
     pair: Option<topology::Pair>,
+    ignores_topology: bool,
     context: Context,
 }
 
@@ -123,6 +124,7 @@ impl Rig {
             power: None,
             server: None,
             pair: None,
+            ignores_topology: false,
             context: Context::default(),
         }
     }
@@ -270,6 +272,10 @@ impl Rig {
         self.home.path()
     }
 
+    pub fn is_up(&self) -> bool {
+        self.server.is_some()
+    }
+
     pub fn pid(&self) -> u32 {
         self.server.as_ref().expect("a server is up").pid()
     }
@@ -322,9 +328,9 @@ impl Rig {
         };
         self.isolate(&mut command);
         command.arg("serve").arg("--data").arg(data).args(["--listen", &listen]);
-        let store = self.pair.as_ref().map(|pair| pair.store_config.as_str());
-        if self.config.is_some() || store.is_some() {
-            let config: String = self.config.as_deref().into_iter().chain(store).collect();
+        let own = self.config.clone();
+        let shared = self.pair.as_ref().map(|pair| pair.configure(own.as_deref().unwrap_or_default()));
+        if let Some(config) = shared.or(own) {
             let path = self.home.path().join("pd.toml");
             std::fs::write(&path, config).unwrap();
             command.arg("--config").arg(path);
@@ -474,6 +480,12 @@ impl Rig {
     pub fn restart(&mut self) {
         self.kill9();
         self.up();
+    }
+
+    /// Kills and starts the server while its database is down, so it only waits until the server listens.
+    pub fn restart_without_database(&mut self) {
+        self.kill9();
+        self.listen().unwrap_or_else(|error| panic!("the server did not start: {error}"));
     }
 
     /// Creates the data directory with the server's permissions: for its own user only.

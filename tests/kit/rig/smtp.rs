@@ -14,10 +14,10 @@ impl Client {
     /// Returns it with the greeting.
     pub fn connect(rig: &Rig) -> (Self, String) {
         let output = rig.output();
-        let stream = TcpStream::connect(
-            output.split("taking mail on ").nth(1).unwrap().lines().next().unwrap().trim(),
-        )
-        .unwrap();
+        // Older releases use the second wording.
+        let logged =
+            output.split_once("accepting email on ").or_else(|| output.split_once("taking mail on "));
+        let stream = TcpStream::connect(logged.unwrap().1.lines().next().unwrap().trim()).unwrap();
         stream.set_nodelay(true).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(90))).unwrap();
         let mut client = Self(BufReader::new(stream));

@@ -2,6 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
+use std::sync::{Arc, Mutex};
+
+use pd_base::clock::SystemClock;
+use pd_base::config::Stores;
+use pd_base::ids::SystemIds;
+use pd_store::postgres::Purpose;
+use pd_store::shared::Database;
 
 use super::balancer::Balancer;
 use super::http::Connection;
@@ -11,12 +18,69 @@ use crate::cluster::{self, Datacenter};
 
 pub(super) struct Pair {
     /// Appended to the configuration of both servers.
-    pub(super) store_config: String,
+    store_config: String,
     second: Option<Server>,
+    second_address: String,
     balancer: Balancer,
+    /// Last, so that it is released after the servers are gone.
+    keyspace: Option<KeyspaceLease>,
+}
+
+/// The test nodes have too little memory for a keyspace per test, so keyspaces are emptied and reused.
+struct KeyspaceLease(String);
+
+static FREE_KEYSPACES: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+impl KeyspaceLease {
+    fn acquire() -> Self {
+        let cluster = cluster::shared();
+        let free = FREE_KEYSPACES.lock().unwrap().pop();
+        let Some(url) = free else { return Self(cluster.url(&cluster.keyspace(), Datacenter::One)) };
+        let stores = Stores::from_default(url.parse().unwrap());
+        let clear = async || {
+            let (clock, ids) = (Arc::new(SystemClock::new()), Arc::new(SystemIds));
+            let database =
+                Database::open(&stores.doors, &stores, Purpose::Repairing, clock, ids).await.ok()?;
+            database.cassandra()?.clear().await.ok()
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        assert!(poll(START_TIMEOUT * 5, || runtime.block_on(clear()).is_some()), "cannot clear {url}");
+        Self(url)
+    }
+}
+
+impl Drop for KeyspaceLease {
+    fn drop(&mut self) {
+        FREE_KEYSPACES.lock().unwrap().push(self.0.clone());
+    }
+}
+
+impl Pair {
+    /// The configuration of both servers. As in the manual, their links point at the load balancer.
+    pub(super) fn configure(&self, config: &str) -> String {
+        let public_url = if config.contains("public_url") {
+            String::new()
+        } else {
+            format!("public_url = 'http://{}'\n", self.balancer.address())
+        };
+        format!("{public_url}{config}{}", self.store_config)
+    }
 }
 
 impl Rig {
+    /// Starts one server on SQLite whatever the topology, for a test of its connections, limits, signals or files.
+    pub fn start_alone(config: &str) -> Self {
+        let mut rig = Self::prepare(config);
+        rig.ignore_topology();
+        rig.up();
+        rig
+    }
+
+    /// The same for a rig that is not started yet.
+    pub fn ignore_topology(&mut self) {
+        self.ignores_topology = true;
+    }
+
     /// Runs two servers on this empty store from the next start on.
     pub fn use_two_servers(&mut self, url: &str) {
         self.wait_until("the tables exist", START_TIMEOUT * 5, || {
@@ -24,25 +88,32 @@ impl Rig {
         });
         let store_config =
             format!("\n[store]\ndefault = {url:?}\n[store.postgres]\nreplication = 'storage'\n");
-        self.pair = Some(Pair { store_config, second: None, balancer: Balancer::start() });
+        self.pair = Some(Pair {
+            store_config,
+            second: None,
+            second_address: String::new(),
+            balancer: Balancer::start(),
+            keyspace: None,
+        });
     }
 
     /// A test that names its own store or prepares its own data keeps its single server.
     pub(super) fn apply_topology(&mut self) {
         let Ok(topology) = std::env::var("PD_TEST_TOPOLOGY") else { return };
         let names_store = self.config.as_ref().is_some_and(|config| config.contains("[store"));
-        if self.pair.is_some() || names_store || self.data.exists() {
+        if self.ignores_topology || self.pair.is_some() || names_store || self.data.exists() {
             return;
         }
-        let url = match topology.as_str() {
-            "postgres" => crate::postgres::shared().new_url(),
+        match topology.as_str() {
+            "postgres" => self.use_two_servers(&crate::postgres::shared().new_url()),
             "cassandra" => {
-                let cluster = cluster::shared();
-                cluster.url(&cluster.keyspace_name(), Datacenter::One)
+                // On its own thread, because the test may be running inside an async runtime.
+                let keyspace = std::thread::spawn(KeyspaceLease::acquire).join().unwrap();
+                self.use_two_servers(&keyspace.0);
+                self.pair.as_mut().expect("just set").keyspace = Some(keyspace);
             }
             other => panic!("invalid PD_TEST_TOPOLOGY `{other}`: expected postgres or cassandra"),
-        };
-        self.use_two_servers(&url);
+        }
     }
 
     /// Starts the second server, and points all clients at the load balancer. The first server must be ready.
@@ -63,6 +134,7 @@ impl Rig {
 
         let pair = self.pair.as_mut().expect("checked above");
         pair.second = Some(server);
+        pair.second_address.clone_from(&address);
         let first = std::mem::replace(&mut self.context.address, pair.balancer.address().to_owned());
         pair.balancer.set_backends(vec![first.clone(), address]);
         let contexts = self.home().join("config/pd/config.toml");
@@ -70,6 +142,15 @@ impl Rig {
             fs::write(&contexts, text.replace(&first, &self.context.address)).unwrap();
         }
         Ok(())
+    }
+
+    /// Bypasses the load balancer.
+    pub fn second_url(&self) -> String {
+        format!("http://{}", self.pair.as_ref().expect("two servers").second_address)
+    }
+
+    pub fn server_count(&self) -> usize {
+        if self.pair.is_some() { 2 } else { 1 }
     }
 
     pub(super) fn second_server(&self) -> Option<&Server> {

@@ -1,11 +1,13 @@
 //! An administrator who takes rights away while messages are unanswered, and has messages sent that only inform; or who
-//! replaces the keys that senders use, chooses the last resort, and lets users go away, cover for each other and leave.
+//! replaces the keys that senders use, chooses the last resort, and lets users go away, cover for each other and leave; or who
+//! edits policies and schedules during incidents.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::command::{Actor, Operation, UserChange};
+use pd_domain::activity::{Activity, Lapse, LapseKind};
+use pd_domain::command::{Actor, EscalationRuleFields, Operation, PolicyChange, UserChange};
 use pd_domain::cover::Offer;
 use pd_domain::incidents::state::State;
 use pd_domain::offboarding::{duties, propose};
@@ -17,6 +19,9 @@ use pd_domain::user::Role;
 use super::installation::{BYSTANDER, PAGED};
 use super::rng::Rng;
 use super::simulation_run::SimulationRun;
+use pd_domain::policy::{EscalationRule, Target};
+use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
+use pd_domain::team::{Member, TeamChange, TeamRole};
 
 /// Chooses what the administrator does next.
 type Choice = fn(&State, Timestamp, &Rng) -> Option<Vec<Operation>>;
@@ -68,6 +73,17 @@ pub(super) fn replace_key_or_last_resort(
     Some(vec![Operation::ReplaceRoutingKey { service, id, routing_key, overlap }])
 }
 
+/// Stands in for the server's recorder, which the simulation does not run.
+pub(super) fn report_outage(_: &State, now: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
+    if !chance.permille(250) {
+        return None;
+    }
+    let span = Span { start: now.minus(chance.millis(3000, 30_000)), end: now };
+    let lapse = Lapse { span, node: "a".into(), kind: LapseKind::Unavailable { reason: "no quorum".into() } };
+    let activity = Activity { at: now, lapses: vec![lapse], ..Activity::default() };
+    Some(vec![Operation::RecordActivity(Box::new(activity))])
+}
+
 pub(super) fn change_shifts(state: &State, now: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
     let (user, schedule) =
         (state.users.values().nth(chance.index(state.users.len()))?, state.schedules.values().next()?);
@@ -86,16 +102,81 @@ pub(super) fn change_shifts(state: &State, now: Timestamp, chance: &Rng) -> Opti
         9..=10 => {
             let layer = schedule.layers.last()?;
             let (remove, add) = [user].into_iter().partition(|user| layer.users.contains(user));
-            let change = RotationChange { order: Vec::new(), add, remove };
+            let change = RotationChange { order: Vec::new(), add, remove, from: None };
             vec![Operation::ChangeRotation { schedule: schedule.id, layers: vec![layer.id], change }]
         }
         _ if is_owner || state.users.len() < 5 => Vec::new(),
         _ => {
-            let heir = propose(state, user, None, now);
+            let heir = propose(state, user, None, &std::collections::BTreeSet::new(), now);
             let successors = duties(state, user, now)
                 .into_iter()
                 .map(|duty| (duty, heir.filter(|_| duty.needs_successor(state, user, now))));
             vec![Operation::Offboard { user, successors: successors.collect() }]
         }
     })
+}
+
+pub(super) fn edit_policy_or_schedule(state: &State, _: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
+    let user = state.users.values().nth(chance.index(state.users.len()))?.id;
+    let Some(team) = state.teams.values().next() else {
+        let join = Some(Member { user, role: TeamRole::Responder });
+        let change = TeamChange { name: Some("backup".into()), join, ..TeamChange::default() };
+        return Some(vec![Operation::CreateTeam(Box::new(change))]);
+    };
+    Some(vec![match chance.below(6) {
+        0 => {
+            let change = TeamChange {
+                join: Some(Member { user, role: TeamRole::Responder }),
+                ..TeamChange::default()
+            };
+            Operation::UpdateTeam { id: team.id, change: Box::new(change) }
+        }
+        1 => reverse_rotation(state)?,
+        _ => edit_levels(state, *chance.pick(&[Target::User(user), Target::Team(team.id)]), chance)?,
+    }])
+}
+
+/// In place, as Terraform does it.
+fn reverse_rotation(state: &State) -> Option<Operation> {
+    let schedule = state.schedules.values().next()?;
+    let layer = schedule.layers.last()?;
+    let fields = LayerFields {
+        id: Some(layer.id),
+        name: None,
+        start: layer.start,
+        end: layer.end,
+        users: layer.users.iter().rev().copied().collect(),
+        rotation_virtual_start: layer.rotation_virtual_start,
+        turn: layer.turn,
+        restrictions: Vec::new(),
+        working_days: None,
+        time_zone: None,
+    };
+    let change = ScheduleChange { layers: Some(vec![fields]), ..ScheduleChange::default() };
+    Some(Operation::UpdateSchedule { id: schedule.id, change: Box::new(change) })
+}
+
+/// Removes, inserts or moves a level. The levels lose their IDs, as with `pd apply`.
+fn edit_levels(state: &State, target: Target, chance: &Rng) -> Option<Operation> {
+    let service = state.services.values().nth(chance.index(state.services.len()))?;
+    let policy = state.policies.get(&service.escalation_policy)?;
+    let mut rules = policy.rules.clone();
+    let index = chance.index(rules.len());
+    if rules.len() > 2 {
+        rules.remove(index);
+    } else if chance.permille(500) {
+        rules.insert(index, EscalationRule { targets: vec![target], ..rules[index].clone() });
+    } else {
+        rules.reverse();
+    }
+    let fields = |EscalationRule { delay, targets, strategy, channels, id: _ }| EscalationRuleFields {
+        id: None,
+        delay,
+        targets,
+        strategy,
+        channels,
+    };
+    let change =
+        PolicyChange { rules: Some(rules.into_iter().map(fields).collect()), ..PolicyChange::default() };
+    Some(Operation::UpdatePolicy { id: policy.id, change: Box::new(change) })
 }

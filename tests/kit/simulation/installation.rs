@@ -12,14 +12,18 @@ use pd_domain::command::{
     Actor, Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewContactMethod,
     NewIntegration, NewUser, NotificationRuleFields, Operation, PolicyChange, ServiceChange,
 };
+use pd_domain::event::EventAddress;
 use pd_domain::forward::{Forward, Receiver};
+use pd_domain::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
 use pd_domain::id::{ContactMethodId, IdKey, ObjectId, PolicyId, ServiceId, UserId};
 use pd_domain::incident_event::EventType;
 use pd_domain::incidents::decide::decide;
 use pd_domain::incidents::fact::Fact;
 use pd_domain::incidents::input::Input;
 use pd_domain::incidents::state::{State, StoredObject};
+use pd_domain::orchestration::{Orchestration, OrchestrationRule, RuleSet};
 use pd_domain::policy::{Strategy, Target};
+use pd_domain::rule::Actions;
 use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
 use pd_domain::sealed::SealedKey;
 use pd_domain::service::{RoutingKey, UrgencyRule};
@@ -60,12 +64,14 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
     static WITH_SCHEDULE: OnceLock<Installation> = OnceLock::new();
     static FIRST_FORMAT: OnceLock<Installation> = OnceLock::new();
     match mode {
-        Mode::Safety | Mode::Liveness | Mode::Overload => {
+        Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Outage => {
             BASIC.get_or_init(|| InstallationBuilder::new().with_services().build())
         }
         Mode::Senders => WITH_SCHEDULE.get_or_init(|| {
             let mut builder = InstallationBuilder::new().with_services();
             builder.add_schedule();
+            builder.add_dead_jobs();
+            builder.add_orchestration();
             builder.build()
         }),
         Mode::Upgrade => FIRST_FORMAT.get_or_init(|| {
@@ -156,6 +162,43 @@ impl InstallationBuilder {
         rules[0].targets = vec![Target::Schedule(schedule.into())];
         let change = Box::new(PolicyChange { rules: Some(rules), ..PolicyChange::default() });
         self.execute(Operation::UpdatePolicy { id: policy.id, change });
+    }
+
+    /// Every simulated event matches its rule. Should evaluation ever fall through to the catch-all, pages go missing.
+    fn add_orchestration(&mut self) {
+        let id =
+            self.state.services.values().find(|service| &*service.name == "shop").expect("it was added").id;
+        let conditions = vec!["event.summary exists".into()];
+        let rule = OrchestrationRule::translate(("start", 0), None, conditions, Actions::default())
+            .expect("it is valid PCL");
+        let orchestration = Orchestration {
+            sets: vec![RuleSet { id: "start".into(), rules: vec![rule] }],
+            catch_all: Actions { suppress: true, ..Actions::default() },
+        };
+        let change =
+            ServiceChange { orchestration: Some(Arc::new(orchestration)), ..ServiceChange::default() };
+        self.execute(Operation::UpdateService { id, change: Box::new(change) });
+    }
+
+    /// Heartbeats whose last ping was at the start, with deadlines spread over the run.
+    fn add_dead_jobs(&mut self) {
+        let service =
+            self.state.services.values().find(|service| &*service.name == "mail").expect("it was added").id;
+        for minutes in 1..=4 {
+            let fields = HeartbeatChange {
+                name: Some(format!("job {minutes}").into()),
+                period: Some(Duration::from_mins(minutes)),
+                grace: Some(Duration::from_secs(20)),
+                ..HeartbeatChange::default()
+            };
+            let key = RoutingKey::from_random([minutes.to_le_bytes()[0]; 16]);
+            self.execute(Operation::CreateHeartbeat(Box::new(NewHeartbeat { key, service, fields })));
+            let address = EventAddress { door: Uuid::nil(), seq: minutes, index: 0 };
+            let ping = Ping { address, at: START, key, kind: PingKind::Success, detail: None };
+            let decision = decide(&self.state, &[Input::Ping(ping)], START);
+            self.state = decision.state;
+            self.facts.extend(decision.facts);
+        }
     }
 
     fn with_answers(mut self) -> Installation {

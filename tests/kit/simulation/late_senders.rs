@@ -68,7 +68,16 @@ async fn deliver(town: Arc<SimulationRun>, chance: Rng, change: StateChange, cop
             timeout(RESPONSE_TIMEOUT, door.gate.within(door.translated.accept_all("webhook", vec![event])));
         let accepted = matches!(answer.await, Ok(Some(Ok(_))));
         let (dedup_key, ended_at) = (dedup_key.clone(), town.elapsed());
-        let tried = Attempt { routing_key, dedup_key, action, marker, started_at, ended_at, accepted };
+        let tried = Attempt {
+            buffered_on: None,
+            routing_key,
+            dedup_key,
+            action,
+            marker,
+            started_at,
+            ended_at,
+            accepted,
+        };
         town.check(|check, trace| check.check_attempt(trace, tried));
         if accepted {
             return;

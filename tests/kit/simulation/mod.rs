@@ -2,7 +2,7 @@
 //! and one seed, while everything around them fails in the ways it can, and checks that read the journals themselves.
 //!
 //! Reading order: `plan`, what a seed decides; `simulation_run`, the parts of a run; `process`, a process from
-//! start to end, and `way_back`, what it runs beside its stages; `fault_schedule`, `damage`, `restoring`, `upgrade` and `overload`,
+//! start to end, and `way_back`, what it runs beside its stages; `fault_schedule`, `damage`, `restoring`, `upgrade`, `outages` and `overload`,
 //! the failures; `monitoring`, `late_senders`, `responders`, `people`, `administrator`, `providers` and `messengers`, the
 //! outside world; `check`, what must hold; `trace`, who did what.
 
@@ -16,6 +16,7 @@ mod installation;
 mod late_senders;
 mod messengers;
 mod monitoring;
+mod outages;
 mod overload;
 mod people;
 mod plan;
@@ -64,6 +65,10 @@ pub struct Tally {
     pub incidents: u64,
     /// Messages that providers accepted.
     pub messages: u64,
+    /// Events that went to an outage buffer.
+    pub buffered: u64,
+    /// Outage pages that providers accepted.
+    pub outage_pages: u64,
     /// Answers that were decided.
     pub answers: u64,
     /// Events that the receiver of the forward took.
@@ -132,6 +137,11 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
     if mode == Mode::Senders {
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::replace_key_or_last_resort));
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_shifts));
+        tokio::spawn(administrator::run(Arc::clone(&town), administrator::edit_policy_or_schedule));
+        tokio::spawn(administrator::run(Arc::clone(&town), administrator::report_outage));
+    }
+    if mode == Mode::Outage {
+        tokio::spawn(outages::run(Arc::clone(&town)));
     }
     if mode == Mode::Upgrade {
         tokio::spawn(upgrade::run(Arc::clone(&town)));

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
+use axum::response::Response;
 use pd_domain::event::EventAction;
 use pd_domain::service::RoutingKey;
+use pd_wire::status::BUFFERED_HEADER;
 use tokio::time::timeout;
 use tower::ServiceExt as _;
 
@@ -29,6 +31,8 @@ pub(super) struct Attempt {
     pub(super) started_at: Duration,
     pub(super) ended_at: Duration,
     pub(super) accepted: bool,
+    /// The machine whose outage buffer has it.
+    pub(super) buffered_on: Option<usize>,
 }
 
 /// A check of a monitoring system, and its present result.
@@ -103,7 +107,8 @@ async fn send(
         town.trace
             .log(&who, &marker, || format!("sends {} {verb} {} ({marker})", machine_name(machine), key.name));
         let began = town.elapsed();
-        let status = post(door, event_body(routing_key, verb, &key.name, &marker)).await;
+        let response = post(door, event_body(routing_key, verb, &key.name, &marker)).await;
+        let status = response.as_ref().map(Response::status);
         let ended = town.elapsed();
         town.trace.log(&who, status.map(|status| status.as_u16()), || match status {
             Some(status) => format!("gets {} from {} ({marker})", status.as_u16(), machine_name(machine)),
@@ -118,6 +123,9 @@ async fn send(
             started_at: began,
             ended_at: ended,
             accepted,
+            buffered_on: response
+                .filter(|response| response.headers().contains_key(BUFFERED_HEADER))
+                .map(|_| machine),
         };
         town.check(|check, trace| check.check_attempt(trace, tried));
         if accepted {
@@ -145,11 +153,8 @@ pub(super) fn event_marker(body: &[u8]) -> Option<String> {
 }
 
 /// The door's response; `None` if there was none in time.
-async fn post(door: Door, body: String) -> Option<StatusCode> {
+async fn post(door: Door, body: String) -> Option<Response> {
     let request = Request::post("/v2/enqueue").body(Body::from(body)).expect("a fixed path");
-    let answered = async {
-        let response = door.events.oneshot(request).await.unwrap_or_else(|never| match never {});
-        response.status()
-    };
+    let answered = async { door.events.oneshot(request).await.unwrap_or_else(|never| match never {}) };
     timeout(RESPONSE_TIMEOUT, door.gate.within(answered)).await.ok().flatten()
 }

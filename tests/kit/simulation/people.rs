@@ -90,6 +90,10 @@ struct Reader {
 impl Reader {
     async fn run(self) {
         let Self { town, chance, channel, .. } = &self;
+        // A notice has no incident to reply about.
+        if self.message.about().is_empty() {
+            return;
+        }
         for _ in 0..if chance.permille(250) { 2 } else { 1 } {
             let mean = if chance.permille(250) { 80 } else { 15 };
             town.clock.sleep(chance.duration_around(Duration::from_secs(mean))).await;

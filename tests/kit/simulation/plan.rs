@@ -26,6 +26,8 @@ pub enum Mode {
     /// As for liveness, on data in the first storage format. Processes crash while they migrate it, and an administrator
     /// later enables the newest format.
     Upgrade,
+    /// As for liveness, with outage buffers. All machines or single ones lose the stores, and some crash meanwhile.
+    Outage,
 }
 
 /// A kind of fault.
@@ -70,6 +72,16 @@ const FAULT_KINDS: [FaultKind; 12] = [
     FaultKind::Journal,
     FaultKind::SnapshotDamage,
     FaultKind::UnreadDoor,
+];
+
+/// What may happen beside the outages of [`Mode::Outage`], which need to know who can reach the stores.
+const FAULTS_BESIDE_OUTAGES: [FaultKind; 6] = [
+    FaultKind::Crash,
+    FaultKind::Stop,
+    FaultKind::StoreFaults,
+    FaultKind::Clock,
+    FaultKind::Provider,
+    FaultKind::Journal,
 ];
 
 /// Stores are restored from a backup.
@@ -123,6 +135,8 @@ pub(super) struct Plan {
     pub(super) segment: u64,
     /// The machine that does not recover when everything else heals.
     pub(super) lost_machine: Option<LostMachine>,
+    /// The size of each outage buffer.
+    pub(super) buffer_bytes: u64,
     /// The largest offset of a healthy clock, in milliseconds.
     pub(super) clock_off_ms: u64,
     /// When the last events are sent.
@@ -134,15 +148,17 @@ pub(super) struct Plan {
 
 impl Plan {
     pub(super) fn new(mode: Mode, chance: &Rng) -> Self {
-        let mut troubles: Vec<_> = FAULT_KINDS.into_iter().filter(|_| chance.permille(450)).collect();
+        let kinds: &[FaultKind] = if mode == Mode::Outage { &FAULTS_BESIDE_OUTAGES } else { &FAULT_KINDS };
+        let mut troubles: Vec<_> = kinds.iter().copied().filter(|_| chance.permille(450)).collect();
         for _ in 0..2 {
-            troubles.push(*chance.pick(&FAULT_KINDS));
+            troubles.push(*chance.pick(kinds));
         }
         let seconds = Duration::from_secs;
         let monitors = 4 + chance.index(8);
         let (events_until, heals_at, ends_at) = match mode {
             Mode::Safety => (seconds(570), seconds(600), seconds(600)),
             Mode::Liveness => (seconds(400), seconds(340), seconds(600)),
+            Mode::Outage => (seconds(260), seconds(250), seconds(450)),
             Mode::Overload => (seconds(300), seconds(240), seconds(450)),
             Mode::Answers | Mode::Senders | Mode::Upgrade => (seconds(300), seconds(250), seconds(450)),
         };
@@ -175,11 +191,12 @@ impl Plan {
             restore: match mode {
                 Mode::Safety => chance.permille(150).then(|| Restore::new(chance, 360)),
                 Mode::Answers => chance.permille(300).then(|| Restore::new(chance, 120)),
-                Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade => None,
+                Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade | Mode::Outage => None,
             },
             segment: *chance.pick(&[16, 32, 64, 256]),
             lost_machine: (mode == Mode::Liveness && chance.permille(300))
                 .then(|| LostMachine { machine: chance.index(3), frozen: chance.permille(500) }),
+            buffer_bytes: if mode == Mode::Outage && chance.permille(250) { 4 << 10 } else { 1 << 20 },
             clock_off_ms: 950,
             events_until,
             heals_at,
@@ -202,7 +219,7 @@ impl Plan {
     /// The channels that have providers.
     pub(super) fn channels(&self) -> &'static [Channel] {
         match self.mode {
-            Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade => {
+            Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade | Mode::Outage => {
                 &[Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console]
             }
             Mode::Answers => {

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,8 +25,8 @@ use pd_pipeline::overload::StageProgress;
 use pd_pipeline::pacer::{self, Job, Pace, Pacer};
 use pd_pipeline::purge;
 use pd_pipeline::stage::{
-    self, Handle, Loop, NoCrashMarker, PeerSettings, ProcessEnv, Replica, Settings, Sharing, Stage,
-    WakeReason, Wakeup,
+    self, Handle, Loop, NoCrashMarker, PeerSettings, ProcessEnv, ReadBarrier, Replica, Settings, Sharing,
+    Stage, Wakeup,
 };
 use pd_store::archive::Archive;
 use pd_store::journal::{JournalName, JournalStore, Seq};
@@ -39,14 +40,11 @@ use super::installation::keyring;
 use super::plan::Mode;
 use super::providers::Provider;
 use super::simulation_run::{Door, Process, SimulationRun, StageHandles, machine_name};
-use super::way_back;
+use super::{outages, way_back};
 
 /// As in the server.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
 const STAGE_DRAIN: Duration = Duration::from_secs(10);
-
-/// How long to wait for a newer state before accepting an unknown key, as in the server.
-const LATEST_STATE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long messages that this process could not send are left to others.
 const DEFER_FOR: Duration = Duration::from_secs(10);
@@ -181,15 +179,20 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         notify: stages,
         shutdown: CancellationToken::new(),
     };
-    let Some(incidents_state) =
-        load_replica::<Incidents>(&town, machine, &world, JournalName::incidents()).await
-    else {
-        return;
-    };
-    let Some(notify_state) = load_replica::<Notify>(&town, machine, &world, JournalName::notify()).await
-    else {
-        return;
-    };
+    let has_buffer = town.plan.mode == Mode::Outage;
+    // A server with a buffer starts during an outage, and loads its state later.
+    let (mut incidents_state, mut notify_state) = (None, None);
+    if !has_buffer {
+        let Some(incidents) =
+            load_replica::<Incidents>(&town, machine, &world, JournalName::incidents()).await
+        else {
+            return;
+        };
+        let Some(notify) = load_replica::<Notify>(&town, machine, &world, JournalName::notify()).await else {
+            return;
+        };
+        (incidents_state, notify_state) = (Some(incidents), Some(notify));
+    }
     let mut parts = ProcessTasks {
         running: FuturesUnordered::new(),
         remaining: Vec::new(),
@@ -201,12 +204,11 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     let overload = town.plan.mode == Mode::Overload;
     // Slower than the doors during an overload.
     let batch_max = if overload { 2 } else { Settings::default().batch_max };
-    let (incidents_loop, incidents) = Loop::with_replica(
+    let (incidents_loop, incidents) = stage_loop(
         Incidents::new(notify_bell.clone()),
         world.clone(),
         Settings { sharing: company.clone(), batch_max, ..Settings::default() },
         incidents_bell.clone(),
-        Box::new(NoCrashMarker),
         incidents_state,
     );
     parts.push(TaskKind::Stages, incidents_loop.run());
@@ -214,6 +216,9 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     let Some(epoch) = parts.run_until(begin_epoch(&world, &incidents, restored)).await else { return };
     town.machine(machine, |at| at.restored = false);
     let state = incidents.state.clone();
+    let channels = town.plan.channels().iter();
+    let transports: BTreeMap<_, _> =
+        channels.map(|channel| (*channel, provider(&town, machine, &life, &world, *channel))).collect();
     let (sender, sends) = sender(Deps {
         process: world.process,
         clock: Arc::clone(&world.clock),
@@ -221,19 +226,13 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         keyring: keyring(),
         links: Links::new("https://pd.example.org"),
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
-        transports: town
-            .plan
-            .channels()
-            .iter()
-            .map(|channel| (*channel, provider(&town, machine, &life, &world, *channel)))
-            .collect(),
+        transports: transports.clone(),
     });
-    let (mut notify_loop, notify) = Loop::with_replica(
+    let (mut notify_loop, notify) = stage_loop(
         Notify::new(sender, incidents_bell.clone(), epoch).with_peers(DEFER_FOR),
         world.clone(),
         Settings { append_interval: Duration::from_millis(1), sharing: company, ..Settings::default() },
         notify_bell,
-        Box::new(NoCrashMarker),
         notify_state,
     );
     notify_loop.migrate_after(&incidents);
@@ -244,6 +243,10 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         }
     });
     let (_publish_closed, closed) = watch::channel(None);
+    let mut buffer = None;
+    if has_buffer {
+        buffer = Some(outages::open_buffer(&town, machine, &world, incidents.state.clone()).await);
+    }
     let door_parts = ingest::Deps {
         store: Arc::clone(&world.doors),
         clock: Arc::clone(&world.clock),
@@ -253,13 +256,12 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         wakeup: incidents_bell.clone(),
         state: incidents.state.clone(),
         latest: Arc::new(LatestReplica {
-            journal: Arc::clone(&world.incidents),
+            barrier: ReadBarrier::new(incidents.synced_at.clone(), incidents_bell, Arc::clone(&world.clock)),
             incidents: incidents.clone(),
             notify: notify.clone(),
-            bell: incidents_bell,
-            clock: Arc::clone(&world.clock),
         }),
         closed,
+        buffer: buffer.clone(),
     };
     let door =
         parts.run_until(ingest::register(&door_parts)).await.map(ingest::FirstDoor::from).unwrap_or_default();
@@ -289,7 +291,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         |job| Box::new(ObservedJob { job, town: Arc::clone(&town), process: world.process }) as Box<dyn Job>;
     let jobs = match town.plan.mode {
         Mode::Overload => jobs.into_iter().map(watch).collect(),
-        Mode::Safety | Mode::Liveness | Mode::Answers | Mode::Senders | Mode::Upgrade => jobs,
+        Mode::Safety | Mode::Liveness | Mode::Answers | Mode::Senders | Mode::Upgrade | Mode::Outage => jobs,
     };
     parts.push(TaskKind::Work, async {
         pacer.run(jobs).await;
@@ -307,6 +309,15 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         stop.run_until_cancelled(migrating.migrate_legacy_data()).await;
         Ok(())
     });
+    if let Some(buffer) = buffer {
+        let messenger = outages::messenger(machine, &world, transports);
+        let running = pd_pipeline::outage::run(buffer, door_parts.clone(), asking.clone(), messenger);
+        let stop = life.stop.clone();
+        parts.push(TaskKind::Work, async move {
+            stop.run_until_cancelled(running).await;
+            Ok(())
+        });
+    }
     let translated = EventIntake::new(door_parts, events, of_events, limits);
     let door = Door {
         events: ingest::router(translated.clone()),
@@ -336,6 +347,20 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     parts.drain(TaskKind::Sends, &world.clock, SEND_DRAIN).await;
     world.shutdown.cancel();
     parts.drain(TaskKind::Stages, &world.clock, STAGE_DRAIN).await;
+}
+
+/// Without a replica, the stage loads its state when it runs.
+fn stage_loop<S: Stage>(
+    stage: S,
+    world: ProcessEnv,
+    settings: Settings,
+    wakeup: Wakeup,
+    replica: Option<Replica<S>>,
+) -> (Loop<S>, Handle<S>) {
+    match replica {
+        Some(replica) => Loop::with_replica(stage, world, settings, wakeup, Box::new(NoCrashMarker), replica),
+        None => Loop::load_on_run(stage, world, settings, wakeup, Box::new(NoCrashMarker)),
+    }
 }
 
 /// The state of a stage. Retries while the store is unavailable, as a supervisor would by restarting the process.
@@ -421,23 +446,16 @@ impl Job for ObservedJob {
 
 /// Waits until the replica is as new as the journal, as the server does.
 struct LatestReplica {
-    journal: Arc<dyn JournalStore>,
+    barrier: ReadBarrier,
     incidents: Handle<Incidents>,
     notify: Handle<Notify>,
-    bell: Wakeup,
-    clock: SharedClock,
 }
 
 impl LatestState for LatestReplica {
     fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
         Box::pin(async move {
-            let end = self.journal.extent(&JournalName::incidents()).await.ok()?.next;
-            self.bell.wake(WakeReason::ThisStage);
-            let mut replica = self.incidents.replica.clone();
-            let newer =
-                within(&*self.clock, LATEST_STATE_TIMEOUT, replica.wait_for(|known| known.next >= end))
-                    .await?;
-            newer.ok().map(|replica| Arc::clone(&replica.state))
+            self.barrier.wait().await.ok()?;
+            Some(Arc::clone(&self.incidents.state.borrow()))
         })
     }
 

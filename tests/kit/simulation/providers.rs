@@ -23,6 +23,11 @@ pub(super) fn id_of(message: &Message) -> NotificationId {
     message.id.expect("a claim names its message")
 }
 
+/// Outage pages and all-clears have no claim, and an epoch of their own.
+fn is_from_buffer(message: &Message) -> bool {
+    id_of(message).page().epoch() == u32::MAX
+}
+
 /// How a provider fails: of 1,000 messages, how many in each way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ProviderFaults {
@@ -67,7 +72,11 @@ impl Transport for Provider {
                 life.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
             });
             self.town.check(|check, trace| {
-                check.check_send(trace, who, (self.channel, message), now, known.as_deref())
+                if is_from_buffer(message) {
+                    check.check_outage_send(trace, (self.machine, who), self.channel, message);
+                } else {
+                    check.check_send(trace, who, (self.channel, message), now, known.as_deref());
+                }
             });
             self.gate.wait_while_frozen().await;
             let (reply, answer) = oneshot::channel();
@@ -142,13 +151,20 @@ async fn deliver(
             return;
         }
         _ => {
-            town.check(|check, trace| check.check_accepted(trace, process, channel, &message));
-            responders::on_message(&town, &chance, channel, &message);
+            if is_from_buffer(&message) {
+                town.check(|check, trace| check.check_outage_accepted(trace, &message));
+            } else {
+                town.check(|check, trace| check.check_accepted(trace, process, channel, &message));
+                responders::on_message(&town, &chance, channel, &message);
+            }
             let receipt = match town.plan.mode {
                 Mode::Answers => people::on_message(&town, &chance, channel, &message),
-                Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade => {
-                    "taken".to_owned()
-                }
+                Mode::Safety
+                | Mode::Liveness
+                | Mode::Overload
+                | Mode::Senders
+                | Mode::Upgrade
+                | Mode::Outage => "taken".to_owned(),
             };
             if kind == 3 {
                 say("took, but its answer is lost:");

@@ -3,13 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_domain::command::NewIncident;
 use pd_domain::command::{Actor, CommandResult, IncidentChange, Operation, StatusChange};
+use pd_domain::id::ServiceId;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::Message;
 
 use super::rng::Rng;
 use super::simulation_run::{SimulationRun, machine_name};
+
+pub(super) const MANUAL_PAGE_TITLE: &str = "manual page";
 
 /// How often a responder submits a command that is not answered.
 const SUBMISSIONS_MAX: u32 = 6;
@@ -24,14 +28,26 @@ pub(super) fn on_message(town: &Arc<SimulationRun>, chance: &Rng, channel: Chann
     }
     let Some(user) = message.to.recipient.user() else { return };
     let numbers: Vec<_> = message.about().iter().map(|about| about.incident.number).collect();
-    tokio::spawn(act_on_incidents(Arc::clone(town), chance, user, numbers));
+    let service = message.about().first().map(|about| about.incident.service);
+    tokio::spawn(act_on_incidents(Arc::clone(town), chance, user, numbers, service));
 }
 
-async fn act_on_incidents(town: Arc<SimulationRun>, chance: Rng, user: UserId, numbers: Vec<IncidentNumber>) {
+async fn act_on_incidents(
+    town: Arc<SimulationRun>,
+    chance: Rng,
+    user: UserId,
+    numbers: Vec<IncidentNumber>,
+    service: Option<ServiceId>,
+) {
     let reads_after = chance.duration_around(Duration::from_secs(25));
     town.clock.sleep(reads_after).await;
     for number in numbers {
-        let (what, ask, content) = random_command(&chance, number);
+        let (what, ask, content) = match (random_command(&chance, number), service) {
+            (("annotate", ..), Some(service)) if number.get().is_multiple_of(2) => {
+                ("page about", manual_page(user, service), None)
+            }
+            (command, _) => command,
+        };
         let key: Arc<str> = Arc::from(format!("{:x}", chance.next_u64()));
         let actor = Actor { user: Some(user), token: None };
         for _ in 0..SUBMISSIONS_MAX {
@@ -84,4 +100,19 @@ fn random_command(chance: &Rng, number: IncidentNumber) -> (&'static str, Operat
             )
         }
     }
+}
+
+/// A page to a responder who may or may not acknowledge it.
+fn manual_page(user: UserId, service: ServiceId) -> Operation {
+    Operation::SendPage(Box::new(NewIncident {
+        title: MANUAL_PAGE_TITLE.into(),
+        service,
+        urgency: None,
+        priority: None,
+        details: None,
+        incident_key: None,
+        assignees: vec![user],
+        policy: None,
+        conference_bridge: None,
+    }))
 }

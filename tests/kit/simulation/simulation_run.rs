@@ -22,11 +22,11 @@ use super::messengers::Messengers;
 use super::plan::Plan;
 use super::providers::ProviderFaults;
 use super::rng::Rng;
-use super::store_faults::StoreFaults;
+use super::store_faults::{CHECKER, StoreFaults};
 use super::trace::Trace;
 use super::wake_order::WakeOrder;
 use crate::memory::archive::MemoryArchive;
-use crate::memory::journal::MemoryStore;
+use crate::memory::journal::{Fault, MemoryStore, Op};
 
 /// All parts of a run.
 pub(super) struct SimulationRun {
@@ -61,6 +61,8 @@ pub(super) enum StartPolicy {
 pub(super) struct Machine {
     pub(super) clock: Arc<MachineClock>,
     pub(super) process: Option<Process>,
+    /// Holds its outage buffer, and survives its processes.
+    pub(super) disk: MemoryStore,
     /// How many processes were started here.
     pub(super) process_count: u32,
     /// The marker in its data directory that a backup was restored and that an epoch is to begin.
@@ -113,11 +115,14 @@ impl SimulationRun {
         let machine = |_| Machine {
             clock: MachineClock::new(Arc::clone(&clock), plan.offset(&chance), plan.drift(&chance)),
             process: None,
+            disk: MemoryStore::with_faults(disk_latency, Arc::clone(&clock)),
             process_count: 0,
             restored: false,
         };
-        let machines = Mutex::new((0..plan.machines).map(machine).collect());
-        let check = Mutex::new(Checker::new(&plan, doors.clone(), stages.clone()));
+        let machines: Vec<_> = (0..plan.machines).map(machine).collect();
+        let disks = machines.iter().map(|machine| machine.disk.handle(CHECKER)).collect();
+        let check = Mutex::new(Checker::new(&plan, doors.clone(), stages.clone(), disks));
+        let machines = Mutex::new(machines);
         Arc::new(Self {
             plan,
             chance,
@@ -203,6 +208,11 @@ impl SimulationRun {
     pub(super) fn has_failed(&self) -> bool {
         lock(&self.check).has_failed()
     }
+}
+
+/// A sync takes long enough for a crash to interrupt it.
+fn disk_latency(op: &Op) -> Fault {
+    if op.kind.writes() { Fault::Stall(Duration::from_millis(20)) } else { Fault::None }
 }
 
 pub(super) fn machine_name(machine: usize) -> &'static str {

@@ -36,8 +36,8 @@ func callPagerDuty() {
 	check("ListRulesets")(c.ListRulesetsPaginated(ctx))
 	check("ListServiceRules")(c.ListServiceRulesPaginated(ctx, env("SERVICE")))
 	check("ListResponsePlays")(c.ListResponsePlays(ctx, pd.ListResponsePlaysOptions{From: "ann@example.org"}))
-	check("absent: CreateTag")(c.CreateTagWithContext(ctx, &pd.Tag{Label: "db"}))
-	check("absent: GetAggregatedIncidentData")(c.GetAggregatedIncidentData(ctx, pd.AnalyticsRequest{}))
+	check("CreateTag")(c.CreateTagWithContext(ctx, &pd.Tag{Label: "db"}))
+	check("GetAggregatedIncidentData")(c.GetAggregatedIncidentData(ctx, pd.AnalyticsRequest{}))
 }
 
 // configuration creates, reads, puts back and deletes one object of each kind.

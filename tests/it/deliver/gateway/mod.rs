@@ -336,8 +336,8 @@ async fn a_gateway_that_cannot_be_used_says_what_to_change() {
         .replace("HOST", &server.url());
     let transports = transports(&config);
     for (address, reason, todo) in [
-        ("other:x", "404", "settings in the server's configuration"),
-        ("missing:x", "no gateway `missing`", "add [deliver.gateway.NAME]"),
+        ("other:x", "404", "settings in the server configuration"),
+        ("missing:x", "gateway `missing` is not configured", "add [deliver.gateway.NAME]"),
     ] {
         let message = message(address);
         let (word, said) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);

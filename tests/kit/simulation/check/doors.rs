@@ -1,6 +1,6 @@
 //! Intake: every accepted event is in a door, and every entry of a door is decided exactly once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAction, EventAddress};
@@ -31,14 +31,15 @@ struct Event {
     dedup_key: DedupKey,
     action: Option<EventAction>,
     marker: Option<String>,
+    arrived_at: Timestamp,
 }
 
 #[derive(Clone)]
 pub(super) struct DoorChecks {
     store: MemoryStoreHandle,
     journals: BTreeMap<JournalName, DoorJournal>,
-    /// The markers of all events in any door.
-    written: BTreeSet<String>,
+    /// The markers of all events in any door, with their arrival times.
+    written: BTreeMap<String, Timestamp>,
     /// Triggers that the cursors of the present entry have passed, to be compared with `decided`.
     passed: BTreeMap<(RoutingKey, DedupKey), u64>,
     decided: BTreeMap<(IntegrationId, DedupKey), u64>,
@@ -51,7 +52,7 @@ impl DoorChecks {
         Self {
             store,
             journals: BTreeMap::new(),
-            written: BTreeSet::new(),
+            written: BTreeMap::new(),
             passed: BTreeMap::new(),
             decided: BTreeMap::new(),
             passed_events: Vec::new(),
@@ -67,11 +68,11 @@ impl DoorChecks {
                 Ok(ReadResult::Run { entries, .. }) => {
                     for entry in &entries {
                         let events = decode_events(log, entry);
-                        for marker in events.iter().filter_map(|event| event.marker.clone()) {
-                            if self.written.contains(&marker) {
+                        for event in &events {
+                            let Some(marker) = &event.marker else { continue };
+                            if self.written.insert(marker.clone(), event.arrived_at).is_some() {
                                 return Some(format!("event {marker} was sent once, but is in doors twice"));
                             }
-                            self.written.insert(marker);
                         }
                         book.entries.push(events);
                         book.entry_ids.push(entry.id);
@@ -85,14 +86,18 @@ impl DoorChecks {
         }
     }
 
+    pub(super) fn arrival_time(&self, marker: &str) -> Option<Timestamp> {
+        self.written.get(marker).copied()
+    }
+
     /// Checks that an accepted event is durable.
     pub(super) fn check_accepted(&mut self, marker: &str) -> Vec<String> {
-        if self.written.contains(marker) {
+        if self.written.contains_key(marker) {
             return Vec::new();
         }
         let logs = ready_result(self.store.journals()).unwrap_or_default();
         let mut found: Vec<String> = logs.iter().filter_map(|log| self.read(log)).collect();
-        if !self.written.contains(marker) {
+        if !self.written.contains_key(marker) {
             found.push(format!("event {marker} was accepted, but is in no door"));
         }
         found
@@ -217,8 +222,13 @@ fn door_id(log: &JournalName) -> Option<Uuid> {
 /// The events of an entry; commands and registrations only keep their positions.
 fn decode_events(log: &JournalName, entry: &Entry) -> Vec<Event> {
     if !log.as_str().ends_with("/events") {
-        let nothing =
-            || Event { routing_key: None, dedup_key: DedupKey::new(""), action: None, marker: None };
+        let nothing = || Event {
+            routing_key: None,
+            dedup_key: DedupKey::new(""),
+            action: None,
+            marker: None,
+            arrived_at: entry.at,
+        };
         return door::lines(&entry.body).map(|_| nothing()).collect();
     }
     door::records(&entry.body)
@@ -230,6 +240,7 @@ fn decode_events(log: &JournalName, entry: &Entry) -> Vec<Event> {
                 dedup_key: parsed.dedup_key.or(record.head.dedup_key).expect("every event has a key"),
                 action: Some(parsed.action),
                 marker: event_marker(record.body),
+                arrived_at: record.head.at,
             }
         })
         .collect()

@@ -27,6 +27,7 @@ impl Checker {
         if self.mode != Mode::Safety && self.now >= self.heals_at + RECOVERY_MAX {
             found.extend(self.undrained_doors());
             found.extend(self.keys.undecided());
+            found.extend(self.buffers.leftovers());
             found.extend(self.unplanned_pages());
             found.extend(self.overdue_work());
             found.extend(self.unreached_incidents());
@@ -40,6 +41,7 @@ impl Checker {
         // Late senders do not mean the order in which they send.
         if self.clocks_are_true && self.mode != Mode::Senders {
             found.extend(self.keys.unexpected_results(self.incidents.state()));
+            found.extend(self.restamped_events());
         }
         self.fail_all(trace, found);
     }

@@ -26,7 +26,8 @@ struct History {
 struct Expected {
     action: EventAction,
     at: Timestamp,
-    trigger: EventAddress,
+    /// `None` for an incident without alerts.
+    trigger: Option<EventAddress>,
     /// Only some repeats are forwarded.
     is_repeat: bool,
 }
@@ -39,34 +40,43 @@ impl ForwardChecks {
             |number: &IncidentNumber| state.incidents.get(number).filter(|it| it.service == service);
         // No service groups alerts, so an incident has one.
         let alert = |number: &IncidentNumber| incident(number)?.alerts.iter().find(|alert| alert.is_open());
-        let (key, action, at, trigger) = match fact {
+        let without_alert = |number: &IncidentNumber| (DedupKey::new(format!("pd/incident/{number}")), None);
+        let subject = |number: &IncidentNumber| {
+            if incident(number)?.alerts.is_empty() {
+                return Some(without_alert(number));
+            }
+            alert(number).map(|alert| (alert.dedup_key.clone(), Some(alert.first)))
+        };
+        let ((key, trigger), action, at) = match fact {
             Fact::IncidentOpened(opened) if opened.service == service => {
-                let Cause::Event { dedup_key, address, .. } = &opened.cause else { return None };
-                (dedup_key, EventAction::Trigger, opened.at, *address)
+                let subject = match &opened.cause {
+                    Cause::Event { dedup_key, address, .. } => (dedup_key.clone(), Some(*address)),
+                    _ => without_alert(&opened.number),
+                };
+                (subject, EventAction::Trigger, opened.at)
             }
             Fact::AlertRepeated { number, last_at, latest, .. } => {
-                (&alert(number)?.dedup_key, EventAction::Trigger, *last_at, *latest)
+                ((alert(number)?.dedup_key.clone(), Some(*latest)), EventAction::Trigger, *last_at)
             }
             Fact::IncidentAcknowledged { number, at, .. }
                 if incident(number)?.status == Status::Triggered =>
             {
-                (&alert(number)?.dedup_key, EventAction::Acknowledge, *at, alert(number)?.first)
+                (subject(number)?, EventAction::Acknowledge, *at)
             }
             Fact::AlertResolved { number, at, .. } | Fact::IncidentResolved { number, at, .. } => {
-                (&alert(number)?.dedup_key, EventAction::Resolve, *at, alert(number)?.first)
+                (subject(number)?, EventAction::Resolve, *at)
             }
             _ => return None,
         };
         let is_repeat = matches!(fact, Fact::AlertRepeated { .. });
-        self.keys.entry(key.clone()).or_default().events.push(Expected { action, at, trigger, is_repeat });
+        self.keys.entry(key).or_default().events.push(Expected { action, at, trigger, is_repeat });
         Some(())
     }
 
     /// The receiver takes an event. With wrong clocks, two nodes may hold the queue's claim at once, and repeat older ones.
     pub(super) fn check_received(&mut self, event: &QueuedEvent, clocks_are_true: bool) -> Option<String> {
         let history = self.keys.entry(event.dedup_key.clone()).or_default();
-        let is_it =
-            |it: &Expected| (it.action, it.at, Some(it.trigger)) == (event.action, event.at, event.trigger);
+        let is_it = |it: &Expected| (it.action, it.at, it.trigger) == (event.action, event.at, event.trigger);
         let (earlier, waiting) = history.events.split_at(history.received);
         let next = waiting.iter().position(|it| is_it(it) || !it.is_repeat);
         if let Some(next) = next.filter(|next| is_it(&waiting[*next])) {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::simulation::responders::MANUAL_PAGE_TITLE;
 use pd_domain::event::DedupKey;
 use pd_domain::id::{IncidentNumber, IntegrationId, UserId};
 use pd_domain::incident::{Incident, PageId, Status};
@@ -17,6 +18,8 @@ pub(super) struct IncidentChecks {
     decided_commands: BTreeSet<Uuid>,
     paged: BTreeSet<PageId>,
     chosen_last_resort: Option<UserId>,
+    /// Only commands change schedules, so the next one is compared with this.
+    after_last_command: Option<State>,
     /// How many times each note was written.
     pub(super) notes: BTreeMap<String, u32>,
     pub(super) pages: u64,
@@ -26,6 +29,21 @@ impl IncidentChecks {
     /// Checks a fact against the state before it.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact) -> Option<String> {
         match fact {
+            // The heartbeat checks cover these.
+            Fact::IncidentOpened(opened) if is_about_heartbeat(&opened.cause) => None,
+            Fact::IncidentOpened(opened) if matches!(&opened.cause, Cause::Request { title, .. } if &**title == MANUAL_PAGE_TITLE) => {
+                None
+            }
+            Fact::ManualPageAttempted { number, attempt, at, .. } => match is_open(state, *number) {
+                Ok(incident) if incident.status != Status::Triggered => {
+                    Some(format!("#{number} repeats although it is acknowledged"))
+                }
+                Ok(incident) if *attempt > 1 && incident.escalation.next_at.is_none_or(|due| due > *at) => {
+                    Some(format!("#{number} repeats before it is due"))
+                }
+                Ok(_) => (*attempt > 3).then(|| format!("#{number} repeats instead of escalating")),
+                Err(what) => Some(what),
+            },
             Fact::IncidentOpened(opened) => {
                 let Cause::Event { integration, dedup_key, .. } = &opened.cause else {
                     return Some(format!("#{} was opened without an event", opened.number));
@@ -72,8 +90,12 @@ impl IncidentChecks {
                 .chosen_last_resort
                 .filter(|chosen| chosen != user)
                 .map(|chosen| format!("#{number} goes to {user}, but the last resort is {chosen}")),
-            Fact::CommandJudged { id, .. } => {
-                (!self.decided_commands.insert(*id)).then(|| format!("command {id} was decided twice"))
+            Fact::CommandJudged { id, at, .. } => {
+                if !self.decided_commands.insert(*id) {
+                    return Some(format!("command {id} was decided twice"));
+                }
+                let before = self.after_last_command.replace(state.clone())?;
+                super::shifts::check_past(&before, state, *at)
             }
             Fact::NoteAdded { content, number, .. } => {
                 let times = self.notes.entry(content.to_string()).or_default();
@@ -89,4 +111,8 @@ impl IncidentChecks {
 fn is_open(state: &State, number: IncidentNumber) -> Result<&Incident, String> {
     let incident = state.incidents.get(&number).ok_or_else(|| format!("#{number} does not exist"))?;
     if incident.is_open() { Ok(incident) } else { Err(format!("#{number} is resolved")) }
+}
+
+fn is_about_heartbeat(cause: &Cause) -> bool {
+    matches!(cause, Cause::Request { incident_key: Some(key), .. } if key.as_str().starts_with("pd/heartbeat/"))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pd_domain::event::{DedupKey, EventAction, EventAddress};
-use pd_domain::id::IntegrationId;
+use pd_domain::id::{IncidentNumber, IntegrationId};
 use pd_domain::incident::{Agent, ResolveReason};
 use pd_domain::incidents::decide::CLOCK_SKEW_MAX;
 use pd_domain::incidents::fact::Fact;
@@ -31,6 +31,10 @@ struct ResolvedAlert {
     remembered: bool,
     /// At the end of the entry, the key had an open alert again.
     open_after: bool,
+    /// The entry that opened the alert.
+    opened_in: Seq,
+    /// The resolve, if it came from an outage buffer.
+    replayed_resolve: Option<EventAddress>,
 }
 
 #[derive(Clone, Default)]
@@ -41,6 +45,7 @@ pub(super) struct KeyChecks {
     /// The alerts of each key that events have resolved.
     resolved: BTreeMap<(IntegrationId, DedupKey), Vec<ResolvedAlert>>,
     latest: Option<(IntegrationId, DedupKey)>,
+    opened_in: BTreeMap<IncidentNumber, Seq>,
 }
 
 impl KeyChecks {
@@ -65,7 +70,10 @@ impl KeyChecks {
     }
 
     pub(super) fn decided(&mut self, state: &State, fact: &Fact, seq: Seq) {
-        if let Fact::AlertResolved { number, alert, by: Agent::Integration(integration), .. } = fact
+        if let Fact::IncidentOpened(opened) = fact {
+            self.opened_in.insert(opened.number, seq);
+        }
+        if let Fact::AlertResolved { number, alert, by: Agent::Integration(integration), event, .. } = fact
             && let Some(incident) = state.incidents.get(number)
             && let Some(alert) = incident.alerts.get(usize::try_from(*alert).unwrap_or(usize::MAX))
         {
@@ -76,6 +84,11 @@ impl KeyChecks {
                 closed: [alert.first, alert.latest],
                 remembered: false,
                 open_after: false,
+                opened_in: self.opened_in.get(number).copied().unwrap_or(seq),
+                replayed_resolve: event
+                    .as_ref()
+                    .map(|close| close.address)
+                    .filter(|address| state.is_replayed(*address)),
             });
         }
         if let Fact::IncidentResolved { reason: ResolveReason::ResolvedEarlier, .. } = fact
@@ -110,6 +123,7 @@ impl KeyChecks {
                 let key = (*integration, DedupKey::new(name.as_str()));
                 self.resolved_trigger(&key, attempts)
                     .or_else(|| self.stale_resolve(&key, attempts))
+                    .or_else(|| self.early_replayed_resolve(&key, attempts))
                     .or_else(|| self.ignored_resolve(state, &key, attempts))
             })
             .collect()
@@ -160,6 +174,29 @@ impl KeyChecks {
                     key.1, resolved.at
                 )
             })
+        })
+    }
+
+    /// A replayed resolve closed an alert that was triggered after it was accepted, however shortly.
+    fn early_replayed_resolve(
+        &self,
+        key: &(IntegrationId, DedupKey),
+        attempts: &[Attempt],
+    ) -> Option<String> {
+        let decided = |attempt: &Attempt| self.decided.get(&attempt.marker).copied();
+        self.resolved.get(key)?.iter().find_map(|resolved| {
+            let address = resolved.replayed_resolve?;
+            let resolve =
+                attempts.iter().find(|attempt| decided(attempt).is_some_and(|(at, _)| at == address))?;
+            let belongs = |(address, entry): (EventAddress, Seq)| {
+                resolved.closed.contains(&address) || (resolved.opened_in < entry && entry < resolved.at)
+            };
+            let later = attempts.iter().find(|attempt| {
+                attempt.action == EventAction::Trigger
+                    && attempt.started_at >= resolve.ended_at
+                    && decided(attempt).is_some_and(belongs)
+            })?;
+            Some(format!("the replayed resolve {} closed the later trigger {}", resolve.marker, later.marker))
         })
     }
 

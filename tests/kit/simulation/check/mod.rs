@@ -2,11 +2,13 @@
 //! from entries and from what the outside world saw, not from what processes report.
 
 mod answers;
+mod buffers;
 mod doors;
 mod entry_text;
 mod finish;
 mod formats;
 mod forwards;
+mod heartbeats;
 mod incidents;
 mod journal_observer;
 mod keys;
@@ -34,12 +36,13 @@ use pd_pipeline::stage;
 use pd_store::journal::{JournalName, JournalStore as _, Seq};
 use uuid::Uuid;
 
-use crate::memory::journal::MemoryStore;
+use crate::memory::journal::{MemoryStore, MemoryStoreHandle};
 use crate::simulation::providers::id_of;
 
 pub(super) use self::journal_observer::ready_result;
 
 use self::answers::{AnswerChecks, Position};
+use self::buffers::BufferChecks;
 use self::doors::DoorChecks;
 use self::forwards::ForwardChecks;
 use self::incidents::IncidentChecks;
@@ -80,6 +83,7 @@ pub(super) struct Checker {
     incidents: JournalObserver<Incidents>,
     notify: JournalObserver<Notify>,
     doors: DoorChecks,
+    buffers: BufferChecks,
     rules: IncidentChecks,
     keys: KeyChecks,
     order: OrderChecks,
@@ -98,7 +102,12 @@ pub(super) struct Checker {
 }
 
 impl Checker {
-    pub(super) fn new(plan: &Plan, doors: MemoryStore, stages: MemoryStore) -> Self {
+    pub(super) fn new(
+        plan: &Plan,
+        doors: MemoryStore,
+        stages: MemoryStore,
+        disks: Vec<MemoryStoreHandle>,
+    ) -> Self {
         Self {
             mode: plan.mode,
             clocks_are_true: plan.clocks_in_bounds(),
@@ -106,6 +115,7 @@ impl Checker {
             incidents: JournalObserver::new(JournalName::incidents(), stages.handle(CHECKER)),
             notify: JournalObserver::new(JournalName::notify(), stages.handle(CHECKER)),
             doors: DoorChecks::new(doors.handle(CHECKER)),
+            buffers: BufferChecks::new(plan, disks),
             rules: IncidentChecks::default(),
             keys: KeyChecks::default(),
             order: OrderChecks::default(),
@@ -217,6 +227,7 @@ impl Checker {
             self.subscriptions.record_fact(state, fact);
             found.extend(self.rules.check_fact(state, fact));
             found.extend(shifts::check_fact(state, fact));
+            found.extend(heartbeats::check_fact(state, fact));
             // The first entry is the fixture.
             if seq > Seq::FIRST {
                 found.extend(formats::check_incidents_fact(state, fact));
@@ -303,7 +314,11 @@ impl Checker {
         attempt.accepted &= self.live_restore.is_none() && attempt.started_at >= self.lost_until;
         if attempt.accepted {
             self.tally.events += 1;
-            let found = self.doors.check_accepted(&attempt.marker);
+            self.tally.buffered += u64::from(attempt.buffered_on.is_some());
+            let found = match attempt.buffered_on {
+                Some(machine) => self.buffers.check_buffered(machine, &attempt.marker, attempt.started_at),
+                None => self.doors.check_accepted(&attempt.marker),
+            };
             self.fail_all(trace, found);
         }
         self.keys.record_attempt(attempt);

@@ -1,13 +1,16 @@
 //! Who is away is paged only after the colleagues who are there; who has left is never paged, and keeps no incident; shifts
-//! that are offered are taken once.
+//! that are offered are taken once; edits skip no level and leave past shifts alone.
 
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
 use pd_domain::cover::CoverStatus;
 use pd_domain::id::UserId;
-use pd_domain::incident::LogEntryKind;
+use pd_domain::incident::{EscalateReason, LogEntryKind};
 use pd_domain::incidents::fact::Fact;
 use pd_domain::incidents::state::State;
 use pd_domain::policy::Target;
-use pd_domain::schedule::OnCallSource;
+use pd_domain::schedule::{OnCallSource, Span};
 
 /// `state` is that before the fact.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
@@ -30,12 +33,31 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
             let targets = state.policies.get(&incident.policy)?.rules.iter().flat_map(|rule| &rule.targets);
             let mut named = targets.filter_map(|target| match target {
                 Target::User(user) => state.users.get(user),
-                Target::Schedule(_) => None,
+                Target::Schedule(_) | Target::Team(_) => None,
             });
             let there = named.find(|user| {
                 !is_away(user.id) && !user.notification_rules.is_empty() && !was_paged(&user.id)
             })?;
             Some(format!("{number:?} pages {away}, who is away, before {}", there.name))
+        }
+        Fact::EscalationExhausted { number, .. } => {
+            let incident = state.incidents.get(number)?;
+            let mut considered = Vec::<&UserId>::new();
+            for entry in &incident.timeline {
+                match &entry.what {
+                    // Whoever escalates by hand may skip levels on purpose.
+                    LogEntryKind::Escalated { reason: EscalateReason::Requested, .. } => return None,
+                    LogEntryKind::Escalated { users, on_call, .. } => {
+                        considered.extend(users.iter().chain(&on_call.away))
+                    }
+                    _ => {}
+                }
+            }
+            let mut targets =
+                state.policies.get(&incident.policy)?.rules.iter().flat_map(|rule| &rule.targets);
+            let skipped =
+                targets.find(|target| matches!(target, Target::User(user) if !considered.contains(&user)))?;
+            Some(format!("{number:?} ends its escalation without paging {skipped:?}"))
         }
         Fact::UserPaged(page) => {
             let user = UserId::from(page.recipient.object_id());
@@ -53,4 +75,12 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
         }
         _ => None,
     }
+}
+
+/// Compares the states before and after a command that was decided at `at`.
+pub(super) fn check_past(before: &State, after: &State, at: Timestamp) -> Option<String> {
+    let past = Span { start: at.minus(Duration::from_hours(1)), end: at.whole_second() };
+    let shifts = |state: &State, id| state.resolve_schedule_by_id(id).map(|schedule| schedule.shifts(past));
+    let changed = before.schedules.keys().find(|id| shifts(before, **id) != shifts(after, **id))?;
+    after.has_format_7().then(|| format!("a command changed the past of schedule {changed}"))
 }

@@ -35,7 +35,9 @@ impl SubscriptionChecks {
                 self.incidents.insert(opened.number, History::default());
                 return;
             }
-            Fact::LevelEntered { number, at, .. } => (number, EventType::Triggered, at),
+            Fact::LevelEntered { number, at, .. } | Fact::IncidentAssigned { number, at, .. } => {
+                (number, EventType::Triggered, at)
+            }
             Fact::IncidentAcknowledged { number, at, .. } => (number, EventType::Acknowledged, at),
             Fact::IncidentResolved { number, at, .. } => (number, EventType::Resolved, at),
             _ => return,

@@ -1,0 +1,76 @@
+//! Deleting: prompts, `--yes`, and dry runs.
+
+use pd_kit::office::{has, office};
+use pd_kit::rig::screen::Screen;
+
+#[test]
+fn a_terminal_is_asked_and_a_script_is_not() {
+    let office = office();
+    office.run(
+        "for name in one two three; do pd heartbeat create $name --service shop --period 1d; done
+         pd rule add noise --drop",
+    );
+    let on_terminal =
+        |line: &str| Screen::run_pd(&office.rig, 100, 24, &line.split(' ').collect::<Vec<_>>(), &[]);
+    let before = office.run("pd export");
+    for (line, question) in [
+        ("heartbeat delete one", "delete the heartbeat one?"),
+        ("rule delete noise", "remove the rule noise?"),
+        ("policy level delete ops 2", "remove level 2 of ops?"),
+        ("schedule layer delete primary Rotation", "remove layer Rotation from primary?"),
+        ("user contact delete bob email", "remove email bob@example.org"),
+    ] {
+        let mut screen = on_terminal(line);
+        screen.wait_for_text(question);
+        screen.type_keys("\n");
+        assert_eq!(screen.exit_code(), Some(1), "{line}");
+    }
+    assert_eq!(office.run("pd export"), before);
+
+    let mut confirmed = on_terminal("heartbeat remove one");
+    confirmed.wait_for_text("[y/N]");
+    confirmed.type_keys("y\n");
+    assert_eq!(confirmed.exit_code(), Some(0));
+    assert_eq!(on_terminal("heartbeat delete two --yes").exit_code(), Some(0));
+    assert_eq!(office.run("pd heartbeat delete three; pd heartbeat list"), "deleted three\nno heartbeats\n");
+}
+
+#[test]
+fn yes_replaces_retyping_a_name_but_only_a_full_one() {
+    let office = office();
+    has(&office.ends(2, "pd service delete shop"), &["add --yes"]);
+    has(&office.ends(2, "pd service delete sho --yes"), &["only partially matches"]);
+    has(&office.run("pd service remove shop -y"), &["deleted service shop"]);
+}
+
+#[test]
+fn a_dry_run_fails_as_the_deletion_would() {
+    let office = office();
+    office.run(
+        r#"pd heartbeat create backup --service shop --period 1d; pd team create sales; pd team create idle
+        pd channel create list email ops@example.org; pd policy level set ops 1 --channel list
+        pd apply -f - <<'END'
+teams = [{ name = "web", parent = "store" }]
+business_services = [{ name = "Checkout", team = "sales", depends_on = [{ service = "shop" }] }]
+END"#,
+    );
+    let before = office.run("pd export");
+    for (object, blocker) in [
+        ("team delete store", "subteam `web`"),
+        ("team delete sales", "Checkout"),
+        ("user delete bob", "schedule `primary`"),
+        ("service delete shop", "heartbeat `backup`"),
+        ("channel delete list", "`ops`"),
+    ] {
+        let dry_run = office.ends(1, &format!("pd {object} --dry-run"));
+        has(&dry_run, &[blocker]);
+        assert_eq!(dry_run, office.ends(1, &format!("pd {object} --yes")));
+    }
+    has(&office.ends(5, "pd override delete primary P1A2B3C --dry-run"), &["override P1A2B3C not found"]);
+    assert_eq!(office.run("pd team delete idle --dry-run"), "would delete team idle\n");
+    assert_eq!(office.run("pd export"), before);
+    has(
+        &office.run("pd heartbeat delete backup; pd service delete shop --dry-run"),
+        &["remove it from the dependencies of Checkout (business service)", "would delete service shop"],
+    );
+}

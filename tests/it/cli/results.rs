@@ -1,0 +1,148 @@
+//! Success messages report what the server did.
+
+use pd_kit::office::{has, office};
+
+use super::grammar::office_with_incidents;
+
+#[test]
+fn changes_name_who_is_paged_or_say_that_nothing_changed() {
+    let office = office_with_incidents(1);
+    assert_eq!(
+        office.run("pd escalate 1"),
+        "escalated #1 alert 1. to dan\n  paging dan (email dan@example.org)\n"
+    );
+    assert_eq!(
+        office.run("pd assign 1 --to car"),
+        "assigned #1 alert 1. to carol\n  paging carol (email carol@example.org)\n"
+    );
+    office.told("carol", "alert 1.");
+    assert_eq!(
+        office.run("pd assign 1 --to carol"),
+        "#1 alert 1.: already assigned to carol; nothing changed\n"
+    );
+    has(&office.run("pd ack 1; pd unack 1"), &["unacknowledged #1 alert 1.\n  paging "]);
+    for (command, expected) in [
+        ("urgency high 1", "already high urgency; nothing changed"),
+        ("priority none 1", "has no priority; nothing changed"),
+        ("service enable shop", "shop is already enabled; nothing changed"),
+        ("user set bob --name bob", "bob: nothing changed"),
+        ("subscribe 1 --user bob --remove", "bob: not subscribed to #1 alert 1.; nothing changed"),
+    ] {
+        has(&office.run(&format!("pd {command}")), &[expected]);
+    }
+}
+
+#[test]
+fn a_responder_request_names_who_is_paged_skipped_and_unreachable() {
+    let office = office_with_incidents(1);
+    office.hire("carol", "");
+    office.run("pd user contact remove dan email");
+    has(
+        &office.run("pd responder add 1 carol,dan"),
+        &[
+            "asked carol, dan to help with #1",
+            "  paging carol (email carol@example.org)\n",
+            "cannot notify dan",
+        ],
+    );
+    has(&office.run("as carol pd responder join 1"), &["carol joined #1"]);
+    has(&office.run("as carol pd responder join 1"), &["nothing changed"]);
+    has(
+        &office.run("pd responder add 1 carol dan"),
+        &["nothing changed", "skipped carol: already joined", "skipped dan: already asked"],
+    );
+    assert_eq!(office.run("pd responder cancel 1"), "canceled the request to dan for #1 alert 1.\n");
+}
+
+#[test]
+fn a_merge_reports_what_it_carried_over_and_a_resolution_who_is_notified() {
+    let office = office_with_incidents(2);
+    office.run("pd priority 2 P1; pd subscribe 2 --user carol; pd responder add 2 dan");
+    assert_eq!(
+        office.run("pd merge 2 --into 1"),
+        "merged 1 incident into #1 alert 1.\n  carried over 1 alert\n  carried over priority P1\n  \
+         carried over responders: dan\n  carried over subscribers: carol\n"
+    );
+    has(&office.run("pd merge 2 --into 1"), &["#2: already merged into #1 alert 1.; nothing changed"]);
+    has(&office.run("pd subscribe 1 --user carol"), &["carol: already subscribed"]);
+    // Bob got no status update, so he is not notified.
+    office.run("pd subscribe --service shop --user bob");
+    assert_eq!(office.run("pd resolve 1"), "resolved #1 alert 1.\n  notifying carol\n");
+    office.told("carol", "esolved");
+}
+
+#[test]
+fn bulk_commands_name_a_p1_and_the_picker_offers_it_first() {
+    let office = office_with_incidents(3);
+    office.run("pd priority 1 P1");
+    let picker = pd_kit::rig::screen::Screen::run_pd(&office.rig, 100, 24, &["ack"], &[]);
+    picker.wait_for_text("> [ ] #1 ");
+    picker.wait_for_text("[P1] alert 1.");
+    let mut prompt = pd_kit::rig::screen::Screen::run_pd(&office.rig, 100, 24, &["ack", "--all"], &[]);
+    prompt.wait_for_text("acknowledge 3 incidents, including P1 #1?");
+    prompt.type_keys("n\n");
+    assert_eq!(prompt.exit_code(), Some(1));
+    assert_eq!(office.run("pd snooze --all --dry-run"), "would snooze 3 incidents, including P1 #1\n");
+    assert_eq!(office.run("pd ack --all"), "acknowledged 3 incidents, including P1 #1\n");
+}
+
+#[test]
+fn shift_changes_name_the_people() {
+    let office = office();
+    office.hire("carol", "");
+    let deleted =
+        office.run("pd override delete primary $(pd override add primary --user dan --from 2h --for 1h -q)");
+    has(&deleted, &["deleted the override in primary: dan from "]);
+    has(&office.run("pd cover ask --user bob; pd cover withdraw 1"), &["bob keeps the shifts in primary"]);
+    has(
+        &office.run("pd cover ask --user bob; as carol pd cover accept 2"),
+        &["you cover for bob in primary"],
+    );
+}
+
+#[test]
+fn a_new_service_says_that_every_severity_pages() {
+    let office = office();
+    let created = office.run("pd service create web --policy ops");
+    has(&created, &["pages at high urgency for every severity"]);
+    let advice = created.split('`').nth(1).unwrap_or_default();
+    has(&office.run(advice), &["severity_based"]);
+    assert!(!office.run("pd service create lab --policy ops --urgency severity").contains("every severity"));
+}
+
+#[test]
+fn orchestrations_are_readable_in_plans_and_mentioned_with_rules() {
+    let office = office();
+    let apply = |orchestration: &str| {
+        let service = format!("[[services]]\nname = 'shop'\nescalation_policy = 'ops'\n{orchestration}");
+        office.run(&format!("pd apply -f - <<'END'\n{service}\nEND"))
+    };
+    let with_priority = |priority: &str| {
+        apply(&format!(
+            r#"[[services.orchestration.sets]]
+            id = "start"
+            rules = [
+              {{ label = "lab", conditions = [{{ expression = "event.source == 'lab'" }}], actions = {{ priority = "{priority}" }} }},
+              {{ actions = {{ suppress = true }} }},
+            ]"#
+        ))
+    };
+    has(
+        &with_priority("P5"),
+        &[
+            "    orchestration rule \"lab\": if event.source == 'lab' then priority P5\n",
+            "    orchestration rule 2: always suppress\n",
+        ],
+    );
+    has(
+        &office.run("pd rule list --service shop"),
+        &["an active orchestration applies to this service (2 rules)"],
+    );
+    let changed = with_priority("P4");
+    has(&changed, &["then priority P5 -> if event.source == 'lab' then priority P4\n"]);
+    assert!(!changed.contains("rule 2"), "{changed}");
+    has(
+        &apply("orchestration = {}"),
+        &["the whole orchestration is removed", "rule 2: always suppress removed"],
+    );
+}

@@ -1,0 +1,95 @@
+//! Messages agree with what happened.
+
+use pd_kit::office::signed_in;
+
+use super::changes::office;
+use super::has;
+
+#[test]
+fn a_regained_shift_is_announced_to_its_real_end() {
+    let office = office();
+    office.run("pd override create primary --user cleo --for 2h");
+    office.told("bob", "You are no longer on call for primary from now");
+    has(
+        &office.run("pd undo --show"),
+        &["you created an override for cleo in primary", "this can be undone"],
+    );
+    office.run("pd undo");
+    let mail = office.told("bob", "You are on call for primary from now until Mon 14 Jan 09:00");
+    has(&mail, &["- from now until Mon 14 Jan 09:00"]);
+}
+
+#[test]
+fn one_unreachable_responder_does_not_mean_that_nobody_was_reached() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.run(
+        "id=$(pd user show dan --jq .id)
+         for method in $(pd api GET /users/$id/contact_methods --jq '.contact_methods[].id'); do
+             pd api DELETE /users/$id/contact_methods/$method
+         done
+         pd responder add 1 --user dan --user cleo",
+    );
+    office.told("cleo", "Help needed");
+    let shown = office.run("pd show 1");
+    has(&shown, &["A paged user could not be reached"]);
+    assert!(!shown.contains("reached nobody"), "{shown}");
+}
+
+#[test]
+fn an_explanation_names_who_escalated_and_omits_an_undone_merge() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.trigger("shop", "disk slow");
+    has(&office.run("pd explain 1"), &["not paged at level 1: bob was on call (primary)"]);
+    office.run("pd merge 2 --into 1");
+    has(&office.run("pd explain 2"), &["resolved the incident"]);
+    has(&office.run("pd undo"), &["undid the merge of"]);
+    office.run("pd escalate 2");
+    let explained = office.run("pd explain 2");
+    has(&explained, &["requested it"]);
+    assert!(
+        !explained.contains("resolved the incident") && !explained.contains("someone requested"),
+        "{explained}"
+    );
+    has(&office.ends(1, "pd escalate 2"), &["#2 is already at the last level"]);
+}
+
+#[test]
+fn hints_lead_somewhere() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    let failure = |line: &str| office.run(&format!("{line} 2>&1 || true"));
+    has(&failure("pd cover accept 1 -y"), &["pd cover list"]);
+    has(&failure("pd api GET /nowhere"), &["the server does not recognize this API path"]);
+    has(&failure("pd user create eva@example.org; pd cover ask --user eva"), &["eva is not on any schedule"]);
+    has(&office.run("pd priority P2 1"), &["set priority P2 on #1"]);
+    has(&office.run("pd ack 1; pd unack 1"), &["unacknowledged #1"]);
+}
+
+#[test]
+fn tables_show_effective_roles_and_names() {
+    let office = office();
+    office.run("pd key create laptop --user bob; pd rule add urgent --service shop --priority P1");
+    assert_eq!(office.run("pd key list --filter label=laptop --columns role"), "user\n");
+    has(&office.run("pd rule list --service shop"), &["priority P1"]);
+    let csv = office.run("pd report noise -o csv --columns re-fired,again,no-action,no-step");
+    assert_eq!(csv.lines().next(), Some("again,again,no step,no step"));
+}
+
+#[test]
+fn reversed_days_of_time_off_are_rejected_in_the_terms_of_the_form() {
+    let office = office();
+    let mut bob = signed_in(&office, "bob");
+    let page = bob.open(&office.url("/app/on_call/away?first=2041-01-20&last=2041-01-15"));
+    page.shows(400, &["last day cannot be before the first day"]);
+}
+
+#[test]
+fn setup_says_when_it_adds_a_user_instead_of_taking_over_the_initial_one() {
+    let office = office();
+    office.run("pd user contact add me email first@example.org");
+    let answers = r"web\nUTC\nZoe <zoe@example.org>\n\n\n\n\n\n\n\n";
+    let plan = office.run(&format!("printf '{answers}' | pd setup --dry-run 2>&1"));
+    has(&plan, &["Zoe will be added as a separate user", "rotates weekly"]);
+}

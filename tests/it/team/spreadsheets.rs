@@ -1,0 +1,152 @@
+//! Importing people and rotas from files, and exporting rotas.
+
+use std::time::Duration;
+
+use super::{Office, has};
+
+/// It is Tuesday, 8 January 2041, at noon.
+fn office() -> Office {
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    office.run(
+        "printf 'Name;Email;Team\\nBob;bob@example.org;web\\n=Cleo;cleo@example.org;web\\nDan;dan@example.org;\\n' > people.csv
+         pd import people people.csv --zone UTC",
+    );
+    office
+}
+
+fn write(office: &Office, name: &str, text: &str) {
+    office.run(&format!("cat > {name} <<'END'\n{text}\nEND"));
+}
+
+/// The start, end and email address of each shift from now on.
+fn shifts(office: &Office, schedule: &str) -> String {
+    let export = format!("pd schedule export {schedule} --since now --days 20 --no-header | cut -d, -f2,3,5");
+    let short = office.run(&export).replace("2041-01-", "").replace("@example.org", "");
+    short
+        .lines()
+        .map(|line| format!("{} {} {}", &line[..5], &line[13..18], &line[26..]))
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+#[test]
+fn people_are_imported_once_and_keep_what_they_have() {
+    let office = office();
+    has(&office.run("pd import people people.csv"), &["nothing to do"]);
+    has(&office.run("pd team show web"), &["Bob", "=Cleo"]);
+    has(&office.run("pd apply people.csv 2>&1 || true"), &["use `pd import people people.csv`"]);
+
+    write(&office, "bad.csv", "Email,Mobile\neve@example.org,\nbob@example.org,4.9151E+11");
+    has(
+        &office.run("pd import people bad.csv 2>&1 || true"),
+        &["row 3, column B", "format the column as text"],
+    );
+    assert!(!office.run("pd user list").contains("eve@"));
+
+    for number in ["07700 900101", "07700 900102"] {
+        write(&office, "phones.csv", &format!("Email,Mobile\nbob@example.org,{number}"));
+        has(&office.run("pd import people phones.csv --country-code 44"), &["1 changed"]);
+        has(&office.run("pd import people phones.csv --country-code 44"), &["nothing to do"]);
+    }
+    has(&office.run("pd user show bob"), &["7700900101", "7700900102", "bob@example.org"]);
+}
+
+#[test]
+fn a_rota_is_planned_imported_once_and_corrected() {
+    let office = office();
+    office.run("pd away 'Jan 15-16' --user dan --yes");
+    let rota = "Week,Primary,Secondary\n2040-12-31,Gone,Bob\n2041-01-07,Bob,=Cleo\n2041-01-14,Dan,\n2041-01-21,Bob,Dan";
+    write(&office, "rota.csv", rota);
+    let import = "pd import rota rota.csv --at 9am --zone UTC";
+    has(
+        &office.run(&format!("{import} --dry-run 2>&1")),
+        &[
+            "skipped 2 shifts that already ended",
+            "+ schedule Primary: 3 shifts",
+            "Dan is on call during their time off from Tue 15 Jan 2041",
+            "from Mon 14 Jan 2041 09:00 to Mon 21 Jan 2041 09:00",
+            "5 overrides to create",
+        ],
+    );
+    assert!(!office.run("pd schedule list").contains("Primary"));
+    has(&office.run(import), &["5 overrides created"]);
+    assert_eq!(shifts(&office, "primary"), "08T12 14T09 bob, 14T09 21T09 dan, 21T09 28T09 bob");
+    office.wait(Duration::from_hours(1));
+    has(&office.run(import), &["nothing to do"]);
+
+    office.run("pd policy create ops primary secondary");
+    write(&office, "rota.csv", &rota.replace("07,Bob", "07,=Cleo").replace("21,Bob", "21,"));
+    has(
+        &office.run(&format!("{import} 2>&1 || true")),
+        &["two levels of policy ops", "cannot remove 2 overrides without"],
+    );
+    office.run(&format!("{import} --yes"));
+    assert_eq!(shifts(&office, "primary"), "08T13 14T09 cleo, 14T09 21T09 dan");
+    has(&office.run("pd schedule export primary"), &["2041-01-08T12:00:", "Bob"]);
+}
+
+#[test]
+fn an_import_that_fails_in_one_schedule_changes_none() {
+    let office = office();
+    write(
+        &office,
+        "rota.csv",
+        &format!("Schedule,Date,Name\na,2041-01-10,Bob\n{},2041-01-10,Dan", "z".repeat(2000)),
+    );
+    has(&office.run("pd import rota rota.csv --yes 2>&1 || echo failed"), &["failed"]);
+    assert!(!office.run("pd schedule list -o json").contains("Bob"));
+}
+
+#[test]
+fn overrides_keep_their_parts_outside_the_imported_range() {
+    let office = office();
+    office.run(
+        "pd schedule create ops --weekly bob --zone UTC
+         pd override create ops --user dan --start 'jan 10 00:00' --for 10d
+         pd override create ops --user bob --start 'jan 16 00:00' --for 1d",
+    );
+    write(&office, "rota.csv", "Date,ops\n2041-01-12,cleo\n2041-01-13,");
+    office.run("pd import rota rota.csv --yes");
+    assert_eq!(
+        shifts(&office, "ops"),
+        "08T12 10T00 bob, 10T00 12T00 dan, 12T00 13T00 cleo, 13T00 14T00 bob, 14T00 16T00 dan, 16T00 17T00 bob, \
+         17T00 20T00 dan, 20T00 28T12 bob"
+    );
+}
+
+#[test]
+fn an_exported_rota_imports_unchanged() {
+    let office = office();
+    office.run(
+        "pd schedule create ops --daily bob,cleo --hours 9-17 --zone America/Los_Angeles
+         pd override create ops --user dan --start 'jan 10 00:00' --for 10d
+         pd override create ops --user cleo --start 'jan 12 00:00' --for 1d
+         pd schedule export ops > rota.csv; pd schedule show ops > shown.txt",
+    );
+    has(&office.run("cat rota.csv"), &["schedule,start,end,name,email", "'=Cleo"]);
+    has(&office.run("pd import rota rota.csv"), &["nothing to do"]);
+    has(&office.run("pd import rota shown.txt --schedule ops"), &["nothing to do"]);
+    office.run("pd import rota rota.csv --schedule copy --zone America/Los_Angeles");
+    assert_eq!(shifts(&office, "copy"), shifts(&office, "ops"));
+}
+
+#[test]
+fn a_new_schedule_is_fully_covered() {
+    let office = office();
+    office.run("pd schedule create ops --weekly bob --zone UTC");
+    let chart = office.run("pd schedule show ops --width 100");
+    assert!(chart.contains("100% covered") && !chart.contains("nobody"), "{chart}");
+}
+
+#[test]
+fn an_empty_phone_and_a_no_break_space() {
+    let office = office();
+    has(&office.run("pd user create eve@example.org --phone '' --zone UTC"), &["1 created"]);
+    for (name, text) in [("a.toml", "[[teams]]\nname\u{a0}= \"x\""), ("a.yaml", "teams:\n- name:\u{a0}x")] {
+        write(&office, name, text);
+        has(
+            &office.run(&format!("pd apply -f {name} 2>&1 || true")),
+            &["line 2", "a no-break space (U+00A0)"],
+        );
+    }
+}

@@ -1,0 +1,36 @@
+//! A dead job alerts on time however often servers restart, unless an outage overlaps the time of its ping.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_domain::heartbeat::Heartbeat;
+use pd_domain::incidents::fact::Fact;
+use pd_domain::incidents::state::State;
+
+/// `state` is the state before the fact.
+pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
+    match fact {
+        Fact::HeartbeatPostponed { id, .. } => Some(format!("heartbeat {id} is postponed without an outage")),
+        Fact::HeartbeatExtended { id, .. } => {
+            let heartbeat = state.heartbeats.get(id)?;
+            // The deadline includes an offset of up to a tenth of the grace time.
+            let window = 2 * heartbeat.grace + heartbeat.grace / 10;
+            let is_justified = last_outage_end(state, heartbeat, window).is_some();
+            (!is_justified).then(|| format!("heartbeat {id} is extended without an outage"))
+        }
+        Fact::HeartbeatMissed { id, at } => {
+            let heartbeat = state.heartbeats.get(id).filter(|heartbeat| !heartbeat.beat.is_extended)?;
+            let outage_end = last_outage_end(state, heartbeat, 2 * heartbeat.grace)?;
+            let is_early = *at < outage_end.plus(heartbeat.period + heartbeat.grace);
+            is_early.then(|| format!("heartbeat {id} alerts although its ping may have been lost"))
+        }
+        _ => None,
+    }
+}
+
+/// Among the outages that overlap the `window` before the heartbeat's deadline.
+fn last_outage_end(state: &State, heartbeat: &Heartbeat, window: Duration) -> Option<Timestamp> {
+    let due_at = heartbeat.beat.due_at?;
+    let outages = state.ledger.lapses.iter().filter(|lapse| lapse.kind.is_outage()).map(|lapse| lapse.span);
+    outages.filter(|span| span.start <= due_at && span.end > due_at.minus(window)).map(|span| span.end).max()
+}

@@ -1,0 +1,227 @@
+//! The outage buffer on a real database: what clients, responders and operators see before, during and after an outage.
+
+use pd_kit::doubles::smtp;
+use pd_kit::office::has;
+use pd_kit::postgres::{Server, shared};
+use pd_kit::rig::browser::Browser;
+use pd_kit::rig::screen::Screen;
+use pd_kit::rig::{Rig, event};
+
+use super::outages::join;
+use super::{TIMEOUT, configuration, offline, open_incident, triggered};
+
+/// A server whose service `default` pages Dana by email.
+struct Setup {
+    rig: Rig,
+    relay: smtp::Server,
+    url: String,
+}
+
+impl Setup {
+    fn new(url: String, buffer: &str) -> Self {
+        let relay = smtp::Server::start();
+        let mut rig = Rig::prepare("");
+        rig.add_arguments(&["--init"]);
+        let mut setup = Self { rig, relay, url };
+        setup.configure(buffer);
+        setup.rig.up();
+        setup.rig.keep_address();
+        setup.rig.wait_until("the server is ready", TIMEOUT, || setup.rig.get("/health").status == 200);
+        setup.run(
+            "pd user create 'Dana <dana@example.org>' --zone Asia/Tokyo; pd policy create ops dana
+            pd service set default --policy ops",
+        );
+        setup
+    }
+
+    fn configure(&mut self, buffer: &str) {
+        let (store, email) = (configuration(&self.url), self.relay.config());
+        self.rig.configure(&format!("node = 'one'\n{store}{email}\n{buffer}"));
+    }
+
+    /// Returns both outputs, whatever the exit code.
+    fn try_run(&self, script: &str) -> String {
+        String::from_utf8_lossy(&self.rig.shell(&format!("exec 2>&1; {script}")).stdout).into_owned()
+    }
+
+    #[track_caller]
+    fn run(&self, script: &str) -> String {
+        let output = self.rig.shell(&format!("exec 2>&1; {script}"));
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert!(output.status.success(), "{script}\n{text}\n{}", self.rig.output());
+        text
+    }
+
+    #[track_caller]
+    fn wait_for_output(&self, script: &str, part: &str) -> String {
+        self.rig.wait_until(part, TIMEOUT, || self.try_run(script).contains(part));
+        self.try_run(script)
+    }
+
+    fn emails(&self, subject: &str) -> Vec<smtp::Mail> {
+        self.relay.mails().into_iter().filter(|mail| mail.subject().contains(subject)).collect()
+    }
+
+    #[track_caller]
+    fn wait_for_email(&self, subject: &str) -> smtp::Mail {
+        self.rig.wait_until(subject, TIMEOUT, || !self.emails(subject).is_empty());
+        self.emails(subject).remove(0)
+    }
+
+    #[track_caller]
+    fn assert_buffered(&self, action: &str, key: &str) {
+        let response = self.rig.post_event(&event(&self.rig.context().routing_key, action, key));
+        assert_eq!((response.status, response.header("pd-buffered")), (202, "true"), "{response}");
+    }
+
+    /// The copy is written shortly after a change.
+    fn wait_until_saved(&self, text: &str) {
+        self.rig
+            .wait_until("the configuration is saved", TIMEOUT, || is_saved_in_plain_text(&self.rig, text));
+        assert!(!is_saved_in_plain_text(&self.rig, "dana@example.org"));
+    }
+}
+
+fn is_saved_in_plain_text(rig: &Rig, text: &str) -> bool {
+    ["buffer.db", "buffer.db-wal"].iter().any(|file| {
+        String::from_utf8_lossy(&std::fs::read(rig.data().join(file)).unwrap_or_default()).contains(text)
+    })
+}
+
+const BUFFER: &str = "[buffer]\nenabled = true\npage_after = '1s'\n";
+
+#[test]
+fn an_outage_with_a_restart_loses_nothing_and_pages_once() {
+    let database = Server::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let heartbeat = setup.run("pd heartbeat create last-change --service default --period 1h --jq .key");
+    let mut browser = Browser::default();
+    let page = browser.open(setup.run("pd user login dana --jq .url").trim());
+    let app = browser.press(&page, "Sign in", &[]).url.to_string();
+    has(&setup.run("pd status"), &["outage buffer: empty"]);
+    assert_eq!(
+        setup.rig.post_event(&event(&setup.rig.context().routing_key, "resolve", "x")).header("pd-buffered"),
+        ""
+    );
+    setup.wait_until_saved("last-change");
+
+    database.crash();
+    setup.assert_buffered("trigger", "db1");
+    let page = setup.wait_for_email("pd cannot reach its database, so you cannot acknowledge yet");
+    has(&page.subject(), &["disk of db1"]);
+    has(&page.text(), &["Asia/Tokyo", "The server one has saved"]);
+    let ping = setup.rig.request("POST", &format!("/heartbeat/{}", heartbeat.trim()), None).unwrap();
+    assert_eq!((ping.status, ping.header("pd-buffered")), (200, "true"));
+    has(&setup.run("pd trigger 'disk of db1 is full' --dedup-key db1"), &["buffered the event"]);
+    has(&setup.wait_for_output("pd list", "has buffered 3 events"), &["disk of db1", "(default, paging)"]);
+    browser
+        .open(&app)
+        .shows(200, &["one cannot reach the database and has buffered 3 events", "disk of db1"]);
+    Screen::run_pd(&setup.rig, 120, 30, &["tui"], &[]).wait_for_text("disk of db1");
+    assert_eq!([setup.rig.get("/health").status, setup.rig.get("/health?check=intake").status], [503, 200]);
+
+    setup.rig.restart_without_database();
+    setup.assert_buffered("trigger", "db1");
+    let by_service = "pd trigger 'disk of db2 is full' --dedup-key db2 --service default --no-spool";
+    has(&setup.run(by_service), &["buffered the event"]);
+    has(&setup.wait_for_output("pd status", "disk of db2"), &["has buffered 5 events", "disk of db1"]);
+    has(&setup.try_run("pd list --retry 0s"), &["disk of db2"]);
+    assert!(!setup.wait_for_email("disk of db2").text().contains("disk of db1"));
+
+    database.up();
+    setup.wait_for_email("All clear");
+    setup.wait_for_email("[#");
+    assert_eq!(triggered(&setup.rig).lines().count(), 2, "{}", triggered(&setup.rig));
+    has(&setup.run("pd show 1"), &["Outage page sent to Dana by email at", "Triggered 2 more times"]);
+    has(&setup.run("pd explain 1"), &["paged during a database outage: email sent\n"]);
+    has(
+        &setup.run("pd report slo"),
+        &["one buffered 5 events and sent 2 outage pages", "was an outage page"],
+    );
+    has(&setup.run("pd heartbeat show last-change --jq .status"), &["up"]);
+    setup.wait_for_output("pd status", "outage buffer: empty");
+    assert_eq!([setup.emails("cannot acknowledge yet").len(), setup.emails("All clear").len()], [2, 1]);
+}
+
+#[test]
+fn an_acknowledged_alert_that_fires_again_through_another_server_pages_again() {
+    let database = Server::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let mut second = Rig::prepare(&format!(
+        "node = 'two'\n{}{}\n{BUFFER}",
+        configuration(&setup.url),
+        setup.relay.config()
+    ));
+    join(&mut second, &setup.rig);
+    open_incident(&setup.rig, "db1");
+    setup.run("pd ack 1");
+    second.wait_until("the server is ready", TIMEOUT, || second.get("/health").status == 200);
+
+    database.crash();
+    setup.assert_buffered("resolve", "db1");
+    assert_eq!(second.trigger("db1").header("pd-buffered"), "true");
+    // Stopped, so that the later trigger is replayed first.
+    setup.rig.kill9();
+    database.up();
+    second.wait_until("the replay", TIMEOUT, || second.output().contains("replayed the outage buffer"));
+    assert_eq!(triggered(&second), "");
+
+    setup.rig.up();
+    setup.wait_for_output("pd show 1", "resolved and fired again during a database outage");
+    has(&triggered(&setup.rig), &["disk of db1"]);
+}
+
+#[test]
+fn a_frozen_database_is_an_outage_and_a_flood_leaves_room_for_other_keys() {
+    let database = Server::start();
+    let setup = Setup::new(database.new_url(), &format!("{BUFFER}size = '1MiB'"));
+    setup.run("pd service create quiet --policy ops");
+    let quiet = setup.run("pd integration add quiet events --jq .integration_key");
+    open_incident(&setup.rig, "before");
+
+    database.freeze();
+    let mut large = event(&setup.rig.context().routing_key, "trigger", "flood");
+    large["payload"]["custom_details"] = "x".repeat(100_000).into();
+    let responses: Vec<_> = (0..7).map(|_| setup.rig.post_event(&large)).collect();
+    let statuses: Vec<_> = responses.iter().map(|response| response.status).collect();
+    assert_eq!(statuses, [202, 202, 202, 202, 202, 503, 503]);
+    has(&responses[6].to_string(), &["share of the outage buffer is full"]);
+    assert_ne!(responses[6].header("retry-after"), "");
+    setup.wait_for_output("pd status", "used up its share of the buffer: 2");
+    assert_eq!(setup.rig.post_event(&event(quiet.trim(), "trigger", "quiet")).status, 202);
+
+    database.crash();
+    database.up();
+    setup.wait_for_output("pd status", "outage buffer: empty");
+    setup.wait_for_output("pd show 2", "Triggered 4 more times");
+    has(&triggered(&setup.rig), &["disk of flood", "disk of quiet"]);
+}
+
+#[test]
+fn an_undrained_buffer_blocks_a_migration_and_is_replayed_even_after_it_is_turned_off() {
+    let database = Server::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    database.crash();
+    setup.assert_buffered("trigger", "db1");
+    has(&setup.wait_for_output("pd doctor", "outage buffer of one: 1"), &["keep that server and its disk"]);
+    setup.rig.kill9();
+    database.up();
+
+    let (code, output) = offline(&setup.rig, &["store", "copy", &setup.url, "sqlite:moved.db"]);
+    assert_eq!(code, 1, "{output}");
+    has(&output, &["events waiting for replay: 1", "empty outage buffer"]);
+    setup.configure("");
+    setup.rig.up();
+    setup.rig.wait_until("the incident", TIMEOUT, || triggered(&setup.rig).contains("disk of db1"));
+}
+
+#[test]
+fn the_database_drill_needs_a_buffer_and_sends_an_outage_page_to_nobody() {
+    let mut setup = Setup::new(shared().new_url(), "");
+    has(&setup.try_run("pd drill run database"), &["this node has no outage buffer"]);
+    setup.configure(BUFFER);
+    setup.rig.restart();
+    setup.rig.wait_until("the server is ready", TIMEOUT, || setup.rig.get("/health").status == 200);
+    has(&setup.run("pd drill run database --for 20s"), &["passed", "outage pages sent: 1"]);
+    assert_eq!(setup.emails("database").len(), 0);
+}
