@@ -13,9 +13,9 @@ from pathlib import Path
 LICENCE_FILE = re.compile(r"licen[cs]e|copying|notice|unlicense", re.IGNORECASE)
 
 INTRODUCTION = """\
-pd is under the MIT licence or the Apache License 2.0, at your option. It contains Rust's standard library (the same two
-licences), SQLite and the IANA time zone database (both public domain), and the Rust crates below. Their source, unchanged,
-is published under these names and versions.
+pd is licensed under the MIT License or the Apache License 2.0, at your option. It includes the Rust standard library (under
+the same two licenses), SQLite and the IANA time zone database (both in the public domain), and the Rust crates listed below.
+The crates are unmodified, and their source code is published under these names and versions.
 """
 
 
@@ -54,7 +54,7 @@ def main() -> None:
     users: dict[str, list[str]] = {}
     for crate in crates:
         texts = crate.texts()
-        print(f"{crate.name} {crate.version}: {crate.licence}{'' if texts else ' (it comes without a text)'}")
+        print(f"{crate.name} {crate.version}: {crate.licence}{'' if texts else ' (no license text included)'}")
         for text in dict.fromkeys(texts):
             users.setdefault(text, []).append(crate.name)
     for text, names in users.items():

@@ -1,4 +1,4 @@
-# Prometheus' rules for a job named pd. Route the critical ones to something other than this pd.
+# Prometheus alerting rules for a job named pd. Route critical alerts somewhere other than this pd.
 groups:
   - name: pd
     rules:
@@ -7,13 +7,13 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "pd on {{ $labels.instance }} does not answer"
+          summary: "pd on {{ $labels.instance }} is down"
       - alert: PdMissing
         expr: absent(up{job="pd"})
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus has no target with the job pd"
+          summary: "Prometheus has no target for the pd job"
       - alert: PdRefusesEvents
         expr: pd_ready == 0
         for: 2m
@@ -24,13 +24,13 @@ groups:
         expr: pd_stage_stopped == 1
         labels: {severity: critical}
         annotations:
-          summary: "the stage {{ $labels.stage }} of pd needs an operator"
+          summary: "pd stage {{ $labels.stage }} has stopped and needs attention"
       - alert: PdBehind
         expr: pd_oldest_undone_seconds > 60
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "the stage {{ $labels.stage }} of pd is more than a minute behind"
+          summary: "pd stage {{ $labels.stage }} is more than a minute behind"
       - alert: PdMessagesFail
         expr: >-
           sum without (outcome) (increase(pd_messages_total{outcome=~"failed|unknown"}[15m]))
@@ -38,18 +38,18 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "most messages by {{ $labels.channel }} do not get through"
+          summary: "Most {{ $labels.channel }} notifications are failing"
       - alert: PdTurnsSendersAway
         expr: increase(pd_promise_events_total{result="refused"}[10m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "pd on {{ $labels.instance }} keeps telling senders to try again later"
+          summary: "pd on {{ $labels.instance }} is throttling incoming events"
       - alert: PdPagesLate
         expr: max by (job) (increase(pd_promise_first_pages_total{result="missed"}[1h])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "an urgent first page took more than 5 s: see pd report promise"
+          summary: "An urgent first page took over 5 seconds: see pd report slo"
       - alert: PdQuarantine
         expr: increase(pd_quarantined_total[1h]) > 0
         labels: {severity: warning}
@@ -60,7 +60,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "the disk of pd on {{ $labels.instance }} will be full within a day"
+          summary: "pd on {{ $labels.instance }} will run out of disk space within a day"
       - alert: PdBackupOld
         expr: time() - pd_backup_last_success_timestamp_seconds > 27 * 3600
         for: 30m
@@ -72,10 +72,10 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "the certificate of pd on {{ $labels.instance }} ends within a week"
+          summary: "The pd TLS certificate on {{ $labels.instance }} expires within a week"
       - alert: PdClockWrong
         expr: pd_clock_error_seconds > 2
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the clock of pd on {{ $labels.instance }} is wrong"
+          summary: "pd on {{ $labels.instance }} has clock skew"

@@ -2,6 +2,6 @@ apiVersion: v2
 name: pd-oncall
 description: A self-hosted on-call alerting server
 type: application
-# packaging/build sets both.
+# Both versions are set by packaging/build.
 version: 0.0.0
 appVersion: latest

@@ -1,24 +1,26 @@
 image:
-  # Where you have pushed the image. Required.
+  # The repository that you pushed the image to. Required.
   repository: ""
-  # Default: the chart's version of pd.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullSecrets: []
 
-# Lines of pd.toml, without `listen` and `data`.
+# Contents of pd.toml. Omit `listen` and `data`, which the chart sets.
 config: ""
 
-# Name of a Secret whose keys become files in /etc/pd/secrets, for `token_file` and similar settings.
-# With PostgreSQL or Cassandra, it must also hold the installation's key file as `key`.
+# Name of a Secret whose keys are mounted as files in /etc/pd/secrets, for `token_file` and similar settings.
+# With PostgreSQL or Cassandra, it must also contain the installation's key file as `key`.
 secret: ""
 
-# More than one needs `secret`, and PostgreSQL or Cassandra in `config`.
-# The servers create their PostgreSQL tables. For Cassandra, run `pd store init` first.
+# Running more than one replica requires `secret`, and PostgreSQL or Cassandra in `config`.
+# PostgreSQL tables are created automatically. For Cassandra, run `pd store init` first.
 replicas: 1
 
+# Every replica gets a persistent volume. With `[buffer] enabled = true`, it can hold accepted events that exist nowhere
+# else: choose a storage class that outlives the node, and check `pd status` before you scale down.
 storage:
   size: 10Gi
-  # Default: that of the cluster.
+  # Defaults to the cluster's default storage class.
   className: ""
 
 service:
@@ -31,7 +33,7 @@ resources:
     memory: 128Mi
 
 # The probes do not use /health. A restart does not fix a database outage, and users must still be able to
-# acknowledge while a full disk rejects events.
+# acknowledge incidents while events are being rejected because the disk is full.
 startupProbe: {}
 livenessProbe:
   tcpSocket:
@@ -50,5 +52,5 @@ nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []
 priorityClassName: ""
-# Default: each replica runs on a different node.
+# By default, each replica runs on a different node.
 affinity: {}

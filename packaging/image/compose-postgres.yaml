@@ -1,7 +1,9 @@
-# One of two servers on PostgreSQL: use the same files on both machines. Load the image, and put beside this file
-#   pd.toml, with [store] and `password_file = "/etc/pd/secrets/postgres"`
-#   secrets/postgres, the password, and secrets/key, from `openssl rand -base64 32`; both readable for the user 65532
-# Then, with this machine's name and address:
+# Runs one server of a high-availability pair on PostgreSQL. Use the same files on both hosts.
+# Load the image, and create these files next to this one:
+#   pd.toml           with a [store] section and `password_file = "/etc/pd/secrets/postgres"`
+#   secrets/postgres  the database password
+#   secrets/key       the output of `openssl rand -base64 32`
+# Both secrets must be readable by UID 65532. Then start the server with this host's name and IP address:
 #   NODE=pd-1 ADDRESS=10.0.0.10 docker compose -f compose-postgres.yaml up -d
 x-pd: &pd
   image: localhost/pd-oncall:latest
@@ -25,7 +27,7 @@ services:
       init:
         condition: service_completed_successfully
     restart: unless-stopped
-    # Messages that are being sent get their time.
+    # Allow in-flight notifications to finish.
     stop_grace_period: 100s
     ports:
       # For the load balancer.

@@ -1,4 +1,4 @@
-# Load the image, put pd.toml beside this file, then:
+# Load the image, put pd.toml next to this file, then run:
 #   docker compose up -d
 #   docker compose exec pd pd setup
 services:
@@ -6,13 +6,13 @@ services:
     image: localhost/pd-oncall:latest
     pull_policy: never
     restart: unless-stopped
-    # Messages that are being sent get their time.
+    # Allow in-flight notifications to finish.
     stop_grace_period: 100s
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     ports:
-      # For a reverse proxy on this machine.
+      # For a reverse proxy on this host.
       - 127.0.0.1:7433:7433
     volumes:
       - data:/data

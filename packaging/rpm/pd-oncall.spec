@@ -12,8 +12,8 @@ Requires: ca-certificates
 Requires(post): /usr/sbin/useradd
 
 %description
-Monitoring sends it events. It opens incidents, finds who is on call, and
-notifies them until somebody acknowledges.
+pd receives events from your monitoring systems, opens incidents, and pages
+the on-call responders until someone acknowledges.
 
 %install
 cp -a %{pd_tree}/. %{buildroot}

@@ -24,7 +24,7 @@ after_install() {
   if command -v systemctl >/dev/null; then systemctl --quiet enable pd.service || true; fi
   if has_systemd; then
     systemctl daemon-reload
-    if systemctl start pd.service; then echo 'pd runs. Set up your team: sudo pd setup'; fi
+    if systemctl start pd.service; then echo 'pd is running. To set up your team, run: sudo pd setup'; fi
   fi
 }
 
@@ -36,14 +36,14 @@ after_upgrade() {
   if XDG_DATA_HOME=/var/lib pd config check >/dev/null; then
     systemctl try-restart pd.service || true
   else
-    echo 'The previous release of pd keeps running. Correct the configuration, then: systemctl restart pd' >&2
+    echo 'The configuration is invalid, so the previous version of pd is still running. Fix it, then run: systemctl restart pd' >&2
   fi
 }
 
 before_removal() {
   if has_systemd; then systemctl stop pd.service || true; fi
   if command -v systemctl >/dev/null; then systemctl --quiet disable pd.service || true; fi
-  echo 'The data and the key of pd stay in /var/lib/pd, its backups in /var/backups/pd, its configuration in /etc/pd.'
+  echo 'The pd data and key (/var/lib/pd), backups (/var/backups/pd) and configuration (/etc/pd) were not removed.'
 }
 
 after_removal() {

@@ -1,6 +1,12 @@
 {{- $shared := regexMatch "(?m)^[^#]*(postgres|postgresql|cassandra)://" .Values.config }}
 {{- if and (gt (int .Values.replicas) 1) (not (and $shared .Values.secret)) }}
-{{- fail "stores in files belong to one process: for more replicas, name a database in config, and a secret with the key" }}
+{{- fail "SQLite supports only one replica: to run more, configure PostgreSQL or Cassandra in `config` and set `secret` to a Secret that contains the key file" }}
+{{- end }}
+{{- $hasBuffer := regexMatch "(?m)^[ \\t]*(\\[buffer\\]|buffer[ \\t]*[.=])" .Values.config }}
+{{- range .Values.extraVolumeMounts }}
+{{- if and $hasBuffer (hasPrefix "/data/" (printf "%s/" (clean .mountPath))) }}
+{{- fail "the outage buffer must be on the chart's persistent volume: remove the mount in /data from `extraVolumeMounts`" }}
+{{- end }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -32,7 +38,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each start would let the group read the key.
+        # Otherwise, every start would make the key file group-readable.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
@@ -51,7 +57,7 @@ spec:
       {{- end }}
       containers:
         - name: pd
-          image: "{{ required "set image.repository to where you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ required "set image.repository to the repository that you pushed the image to" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           {{- if $shared }}
           args: [serve, --init{{ if .Values.secret }}, --key-file, /etc/pd/secrets/key{{ end }}]
           {{- end }}
