@@ -191,8 +191,13 @@ fn a_server_makes_do_with_the_connections_that_are_free() {
     rig.up();
     (0..5).for_each(|number| open_incident(&rig, &format!("host-{number}")));
 
-    server.sql("ALTER ROLE pd CONNECTION LIMIT 0; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'pd'");
-    let says_why = || String::from_utf8_lossy(&rig.get("/health").body).contains("too many connections");
+    // The limit must be committed first, or the server reconnects. A connection that is being opened just then
+    // escapes both the limit and the first termination.
+    server.sql("ALTER ROLE pd CONNECTION LIMIT 0");
+    let says_why = || {
+        server.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'pd'");
+        String::from_utf8_lossy(&rig.get("/health").body).contains("too many connections")
+    };
     rig.wait_until("the health says why", TIMEOUT, says_why);
     assert_eq!(rig.trigger("refused").status, 503);
     server.sql("ALTER ROLE pd CONNECTION LIMIT -1");
