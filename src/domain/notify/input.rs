@@ -42,6 +42,8 @@ pub enum Input {
         /// 64 random bits, for the delay before the next attempt.
         chance: u64,
     },
+    /// A process has stopped responding. It has probably died, but it may only be suspended.
+    ProcessFailed { process: Uuid },
 }
 
 /// Outcome of an attempt to send.

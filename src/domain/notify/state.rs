@@ -144,6 +144,14 @@ pub struct FirstSend {
     pub id: NotificationId,
 }
 
+/// A notification that a process is sending.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct OpenClaim {
+    pub id: NotificationId,
+    pub process: Uuid,
+    pub channel: Channel,
+}
+
 /// Totals since the installation was created.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Counts {
@@ -171,6 +179,15 @@ impl State {
     pub fn next_due(&self) -> Option<Timestamp> {
         let claim = self.claims.get_min().map(|(overdue, _)| *overdue);
         claim.into_iter().chain(self.page_checks.get_min().map(|(at, _)| *at)).min()
+    }
+
+    /// In order of expiry.
+    pub fn open_claims(&self) -> impl Iterator<Item = OpenClaim> {
+        self.claims.iter().filter_map(|(_, id)| {
+            let notification = self.notifications.get(id)?;
+            let Progress::Claimed { process, .. } = notification.progress else { return None };
+            Some(OpenClaim { id: *id, process, channel: notification.contact.channel })
+        })
     }
 
     /// When a process with this capacity, per channel, can next send something. In the past if something waits.

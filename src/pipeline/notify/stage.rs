@@ -14,6 +14,7 @@ use pd_domain::notify::{Fact, NotificationId, decide, evolve};
 use pd_domain::user::Channel;
 use pd_store::journal::{Entry, JournalName, Seq};
 use tokio::sync::watch;
+use uuid::Uuid;
 
 use super::deferred::Deferred;
 use super::sender::Sender;
@@ -173,8 +174,15 @@ impl Stage for Notify {
             Input::Incidents(_)
             | Input::Capacity { .. }
             | Input::CapacityFor { .. }
-            | Input::Outcome { .. } => None,
+            | Input::Outcome { .. }
+            | Input::ProcessFailed { .. } => None,
         }
+    }
+
+    fn processes_failed(&self, state: &State, has_failed: &dyn Fn(Uuid) -> bool) -> Vec<Input> {
+        let failed: BTreeSet<Uuid> =
+            state.open_claims().map(|claim| claim.process).filter(|process| has_failed(*process)).collect();
+        failed.into_iter().map(|process| Input::ProcessFailed { process }).collect()
     }
 
     fn drained(&self, _: &State, _: &[JournalName]) -> Vec<Input> {

@@ -190,24 +190,38 @@ impl<S: Stage> Loop<S> {
         }
     }
 
+    /// Reacts once to each peer that either stage of this process has found to be dead.
+    pub(super) fn handle_dead_peers(&mut self) {
+        let Sharing::Shared(many) = &self.settings.sharing else { return };
+        let dead_peers = many.dead_peers.all();
+        if !dead_peers.is_subset(&self.known_dead_peers) {
+            // Its work in this stage has stalled as well, so look for it now.
+            self.sources_checked_at = None;
+            let has_failed = |process| dead_peers.contains(&process);
+            self.local_inputs.extend(self.stage.processes_failed(&self.replica.state, &has_failed));
+        }
+        self.known_dead_peers = dead_peers;
+    }
+
     /// Decides which work this process takes over.
     pub(super) fn decide_takeovers(&mut self) {
         let Sharing::Shared(many) = &self.settings.sharing else { return };
         let state = &self.replica.state;
         let now = self.env.clock.now();
-        let due = |duty, head| DueWork { kind: duty, head, last_choice: false };
+        let due = |kind, head| DueWork { kind, head, last_choice: false, unnoticed_for: Duration::ZERO };
         let mut all = Vec::new();
         if self.sources.waiting() > 0 || !self.drained().is_empty() {
-            all.push(due(WorkKind::Consuming, 0));
+            // An input's age is by another process's clock, so trust it only as far back as the previous check.
+            let age = self.sources.oldest().map_or(Duration::ZERO, |accepted_at| now.since(accepted_at));
+            all.push(DueWork { unnoticed_for: age.min(many.check_interval), ..due(WorkKind::Consuming, 0) });
         }
         all.extend(
             self.due_timers().map(|at| due(WorkKind::Timers, u128::from(at.as_millis().unsigned_abs()))),
         );
         let lanes = self.stage.lanes(state).into_iter().filter(|lane| lane.due <= now);
         all.extend(lanes.map(|lane| DueWork {
-            kind: WorkKind::Lane(lane.name),
-            head: lane.head,
             last_choice: lane.last_choice,
+            ..due(WorkKind::Lane(lane.name), lane.head)
         }));
         let p99 = self.latency.percentile(99).max(*many.append_p99.borrow());
         let silent = many.dead_peers.all();

@@ -34,6 +34,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use uuid::Uuid;
 
 pub use body::{Body, Cursor, FORMAT, filter_facts};
 pub use crash_marker::{CrashMarker, FileCrashMarker, NoCrashMarker, Suspects};
@@ -123,6 +124,12 @@ pub trait Stage: Send + 'static {
     /// An input to decide first when a shared store can be read again after an outage.
     fn store_recovered(&self) -> Option<Self::Input> {
         None
+    }
+
+    /// Inputs to decide when other processes are found to have failed.
+    fn processes_failed(&self, state: &Self::State, has_failed: &dyn Fn(Uuid) -> bool) -> Vec<Self::Input> {
+        let _ = (state, has_failed);
+        Vec::new()
     }
 
     /// Inputs to decide when these sources are closed and completely consumed.

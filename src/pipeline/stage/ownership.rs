@@ -29,6 +29,8 @@ pub(super) struct DueWork {
     pub(super) head: u128,
     /// This process could only give the work up, so it lets others go first by far.
     pub(super) last_choice: bool,
+    /// How long it was already due when this process noticed it.
+    pub(super) unnoticed_for: Duration,
 }
 
 /// Inputs to a takeover decision.
@@ -45,6 +47,10 @@ pub(super) struct TakeoverInput<'a> {
 
 /// How many times longer a process waits before it takes over work that it could only give up.
 const LAST_CHOICE_FACTOR: u32 = 3;
+
+/// The random delay before a takeover is at most the stall timeout divided by this. It should exceed a poll and an
+/// append, so that the other processes usually see the first takeover in time.
+const JITTER_DIVISOR: u32 = 4;
 
 /// Which work this process does, and what it has seen of each kind.
 #[derive(Clone, Debug)]
@@ -179,19 +185,21 @@ impl WorkState {
         let since = match self.stalled {
             Some((head, since)) if head == due.head || mutants::is(Mutant::OverdueByLateness) => since,
             _ => {
-                (self.stalled, self.takeover_at) = (Some((due.head, now)), None);
-                now
+                let since = now.saturating_sub(due.unnoticed_for);
+                (self.stalled, self.takeover_at) = (Some((due.head, since)), None);
+                since
             }
         };
         let late = patience * u32::from(clock_is_off);
-        let steps_in_at = *self.takeover_at.get_or_insert_with(|| {
+        let steps_in_at = if silent.contains(&self.last_worker) && !due.last_choice {
             // That process is known to be dead, after the timeout: no need to wait for it again.
-            if silent.contains(&self.last_worker) && !due.last_choice {
-                return now + late;
-            }
-            let patience = if due.last_choice { patience * LAST_CHOICE_FACTOR } else { patience };
-            since.max(self.progress_at) + patience + late + jitter(patience / 2)
-        });
+            since + late
+        } else {
+            *self.takeover_at.get_or_insert_with(|| {
+                let patience = if due.last_choice { patience * LAST_CHOICE_FACTOR } else { patience };
+                since.max(self.progress_at) + patience + late + jitter(patience / JITTER_DIVISOR)
+            })
+        };
         let never = mutants::is(Mutant::NeverStepsIn) && !self.last_worker.is_nil();
         now >= steps_in_at && !never
     }
@@ -228,9 +236,11 @@ mod tests {
         silent: &'static [Uuid],
         /// The drawn delay, in percent of its limit.
         drawn: u32,
+        /// In seconds.
+        unnoticed_for: u64,
     }
 
-    const USUAL: Case = Case { clock_is_off: false, silent: &[], drawn: 0 };
+    const USUAL: Case = Case { clock_is_off: false, silent: &[], drawn: 0, unnoticed_for: 0 };
 
     fn check(case: &Case, script: &[(u64, Seen, bool)]) {
         let mut standing = Ownership::among_many();
@@ -243,8 +253,10 @@ mod tests {
                 clock_is_off: case.clock_is_off,
                 dead_peers: &silent,
             };
-            let due =
-                |head, reluctant| vec![DueWork { kind: WorkKind::Timers, head, last_choice: reluctant }];
+            let unnoticed_for = Duration::from_secs(case.unnoticed_for);
+            let due = |head, last_choice| {
+                vec![DueWork { kind: WorkKind::Timers, head, last_choice, unnoticed_for }]
+            };
             let due = match seen {
                 Idle => Vec::new(),
                 Head(head) => due(*head, false),
@@ -271,7 +283,17 @@ mod tests {
     fn work_that_stands_still_is_taken_over() {
         check(&USUAL, &[(0, Head(1), false), (4, Head(1), false), (5, Head(1), true), (60, Head(2), true)]);
         let drawn = Case { drawn: 100, ..USUAL };
-        check(&drawn, &[(0, Head(1), false), (5, Head(1), false), (7, Head(1), false), (8, Head(1), true)]);
+        check(&drawn, &[(0, Head(1), false), (5, Head(1), false), (6, Head(1), false), (7, Head(1), true)]);
+    }
+
+    #[test]
+    fn the_timeout_starts_when_work_was_due_but_not_before_the_last_progress() {
+        let noticed_late = Case { unnoticed_for: 2, ..USUAL };
+        check(&noticed_late, &[(10, Head(1), false), (12, Head(1), false), (13, Head(1), true)]);
+        check(
+            &noticed_late,
+            &[(9, Served, false), (10, Head(1), false), (13, Head(1), false), (14, Head(1), true)],
+        );
     }
 
     #[test]
@@ -287,7 +309,7 @@ mod tests {
     #[test]
     fn what_moves_while_the_delay_passes_is_left_alone() {
         let drawn = Case { drawn: 100, ..USUAL };
-        check(&drawn, &[(0, Head(1), false), (6, Head(1), false), (7, Head(2), false), (14, Head(2), false)]);
+        check(&drawn, &[(0, Head(1), false), (6, Head(1), false), (7, Head(2), false), (13, Head(2), false)]);
         check(&drawn, &[(0, Head(1), false), (6, Head(1), false), (7, Served, false), (9, Head(1), false)]);
     }
 
@@ -346,7 +368,7 @@ mod tests {
             clock_is_off: false,
             dead_peers: &silent,
         };
-        let due = |duty| DueWork { kind: duty, head: 0, last_choice: false };
+        let due = |duty| DueWork { kind: duty, head: 0, last_choice: false, unnoticed_for: Duration::ZERO };
         let all = [due(WorkKind::Consuming), due(WorkKind::Timers), due(WorkKind::Lane("a"))];
         assert_eq!(standing.decide(&all, &moment(0), |_| Duration::ZERO), []);
         standing.record_remote_work(WorkKind::Consuming, OTHER, Duration::from_secs(3));

@@ -1,5 +1,6 @@
 //! The loop itself: follow, gather, decide, append, publish.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use pd_base::latency_window::LatencyWindow;
 use pd_base::time::Timestamp;
 use pd_store::journal::{JournalName, JournalStore};
 use tokio::sync::{mpsc, watch};
+use uuid::Uuid;
 
 use super::batch::BatchResult;
 use super::load::StartBlocker;
@@ -53,6 +55,8 @@ pub struct Loop<S: Stage> {
     pub(super) loading: bool,
     pub(super) start_blocker: StartBlocker<S::State>,
     pub(super) ownership: Ownership,
+    /// The dead peers that this stage has reacted to.
+    pub(super) known_dead_peers: BTreeSet<Uuid>,
     /// Durations of the latest appends.
     pub(super) latency: LatencyWindow<128>,
     /// When the journal was last checked against this replica.
@@ -141,6 +145,7 @@ impl<S: Stage> Loop<S> {
             loading: false,
             start_blocker: Box::new(|_| None),
             ownership: standing,
+            known_dead_peers: BTreeSet::new(),
             latency: LatencyWindow::default(),
             verified_at: Duration::ZERO,
             followed_at: Duration::ZERO,
@@ -196,6 +201,11 @@ impl<S: Stage> Loop<S> {
         if !self.load_first().await? {
             return Ok(());
         }
+        if self.ownership.is_alone() {
+            // No other process can use this store, so any other process in its state has exited.
+            let has_exited = |process| process != self.env.process;
+            self.local_inputs.extend(self.stage.processes_failed(&self.replica.state, &has_exited));
+        }
         loop {
             self.pause_after_append().await;
             let Some(rung) = self.wait().await else { return Ok(()) };
@@ -211,6 +221,7 @@ impl<S: Stage> Loop<S> {
                 self.env.sleep(self.poll_interval()).await;
                 continue;
             }
+            self.handle_dead_peers();
             self.update_sources(rung);
             self.read_sources().await?;
             self.take_local_inputs();

@@ -109,7 +109,7 @@ impl LatestState for HandleState {
 }
 
 impl Fleet {
-    /// Starts processes with e-mail and console on a new installation.
+    /// Starts processes with email, console and webhook providers on a new installation.
     pub(super) async fn new(world: Fixture, processes: &[u32]) -> Self {
         let mut fleet = Self {
             fixture: world,
@@ -119,7 +119,7 @@ impl Fleet {
             keyring: Arc::new(Keyring::new([1; 32])),
         };
         for process in processes {
-            fleet.start(*process, &[Channel::Email, Channel::Console]).await;
+            fleet.start(*process, &[Channel::Email, Channel::Console, Channel::Webhook]).await;
         }
         let Input::Command(command) = bootstrap(&fleet.fixture, RoutingKey::from_random([7; 16])) else {
             panic!("not a command")
@@ -127,12 +127,12 @@ impl Fleet {
         let Command { actor, operation: ask, .. } = *command;
         let first = &fleet.processes[&processes[0]];
         assert!(matches!(first.commands.submit(actor, None, ask).await, Ok(CommandResult::Done(_))));
-        fleet.add_email(processes[0]).await;
+        fleet.add_contact_method(processes[0], Channel::Email, "ann@example.com").await;
         fleet
     }
 
-    /// Gives the administrator an e-mail address that is used at once.
-    async fn add_email(&self, process: u32) {
+    /// Gives the administrator a contact method that is used immediately.
+    pub(super) async fn add_contact_method(&self, process: u32, channel: Channel, address: &str) {
         let actor = self.actor();
         let user = actor.user.unwrap();
         let ask = async |ask| match self.processes[&process].commands.submit(actor, None, ask).await.unwrap()
@@ -142,9 +142,9 @@ impl Fleet {
         };
         let key = self.state().users[&user].key.clone();
         let method = NewContactMethod {
-            channel: Channel::Email,
+            channel,
             label: "Default".into(),
-            address: self.keyring.seal(&key, "ann@example.com", &*self.fixture.ids).unwrap(),
+            address: self.keyring.seal(&key, address, &*self.fixture.ids).unwrap(),
             country_code: None,
             send_short_email: false,
             secret: None,

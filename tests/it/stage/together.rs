@@ -200,3 +200,32 @@ async fn what_a_dead_process_was_sending_is_settled_and_not_sent_again() {
     fleet.assert_no_message_repeated();
     fleet.end().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn failover_resends_a_webhook_in_flight_without_waiting_for_its_claim() {
+    for seed in 0..10 {
+        let mut fleet = Fleet::new(Fixture::new(seed, NoFaults), &[1, 2, 3]).await;
+        fleet.add_contact_method(1, Channel::Webhook, "https://hooks.example/ann").await;
+        fleet.open(1, "first").await.unwrap();
+        wait_until_sent(&fleet, Channel::Webhook, 1).await;
+        fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
+        let working = fleet.senders_on(Channel::Webhook)[0];
+        fleet.transport_modes.lock().unwrap().insert((working, Channel::Webhook), TransportMode::Hangs);
+        fleet.open(1, "second").await.unwrap();
+        wait_until_sent(&fleet, Channel::Webhook, 2).await;
+
+        fleet.kill(working).await;
+        let killed_at = fleet.fixture.clock.monotonic();
+        let survivor = *fleet.processes.keys().next().unwrap();
+        fleet.open(survivor, "third").await.unwrap();
+        wait_until_sent(&fleet, Channel::Webhook, 4).await;
+
+        let took = fleet.fixture.clock.monotonic() - killed_at;
+        assert!(took < Duration::from_millis(3_500), "seed {seed}: {took:?}");
+        let sent = fleet.sent.lock().unwrap().clone();
+        let webhooks = sent.iter().filter(|(_, channel, _)| *channel == Channel::Webhook);
+        let ids: BTreeSet<_> = webhooks.map(|(_, _, id)| id).collect();
+        assert_eq!(ids.len(), 3, "seed {seed}: the second page keeps its ID");
+        fleet.end().await;
+    }
+}

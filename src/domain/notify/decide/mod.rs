@@ -42,6 +42,7 @@ pub fn decide(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
             Input::Outcome { ids, process, outcome, chance } => {
                 draft.outcome(ids, *process, outcome, *chance);
             }
+            Input::ProcessFailed { process } => draft.release_claims(*process),
             Input::Capacity { .. } | Input::CapacityFor { .. } => {}
         }
     }
@@ -53,7 +54,7 @@ pub fn decide(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
             Input::CapacityFor { process, channel, contacts, leaves } => {
                 draft.claim_for(*process, *channel, contacts, leaves);
             }
-            Input::Incidents(_) | Input::Outcome { .. } => {}
+            Input::Incidents(_) | Input::Outcome { .. } | Input::ProcessFailed { .. } => {}
         }
     }
     Decision { facts: draft.facts, state: draft.state }

@@ -73,6 +73,24 @@ impl Draft {
         self.outcome_unknown(&overdue, &reason, None);
     }
 
+    /// Lets other processes send a failed process's messages immediately, where the receiver deduplicates.
+    ///
+    /// Subscriptions wait until their claims expire. Their events are ordered, and a suspended process could still send
+    /// one after its successor.
+    pub(super) fn release_claims(&mut self, failed_process: Uuid) {
+        let can_release = |channel: Channel| channel.spec().deduplicates && channel != Channel::Subscription;
+        let ids: Vec<_> = self
+            .state
+            .open_claims()
+            .filter(|claim| claim.process == failed_process && can_release(claim.channel))
+            .map(|claim| claim.id)
+            .collect();
+        let reason = Arc::from("the server that was sending the notification stopped responding");
+        // The receiver did not fail, so this is no attempt: it causes no backoff and needs no retry budget.
+        let plan = RetryPlan { reason: &reason, after: Duration::ZERO, chance: None, tried: false };
+        self.try_again(&ids, &plan, &NotifyOutcome::Unknown { reason: Arc::clone(&reason) });
+    }
+
     /// Handles a restored backup: whatever was open then may have been sent since. That includes what seems to be due
     /// later: it may have been sent early, or the clock may be wrong. None of it is sent again, not even where the
     /// receiver recognises repeats, and no other contact method is used instead: the incidents stage decides who is

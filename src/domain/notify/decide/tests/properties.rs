@@ -173,7 +173,10 @@ impl World {
                         *room.entry((*process, *channel)).or_default() += n;
                     }
                 }
-                Input::Incidents(_) | Input::Outcome { .. } | Input::CapacityFor { .. } => {}
+                Input::Incidents(_)
+                | Input::Outcome { .. }
+                | Input::CapacityFor { .. }
+                | Input::ProcessFailed { .. } => {}
             }
         }
         for fact in &decision.facts {

@@ -1,6 +1,7 @@
 //! Scripts: each step has a time, inputs and the expected facts.
 
 mod deferred;
+mod failover;
 mod migration;
 mod order;
 mod reports;
@@ -16,6 +17,7 @@ enum In {
     Offer(Uuid, &'static [(Channel, usize)]),
     Outcome(&'static str, Uuid, AttemptOutcome),
     Said(Said),
+    Failed(Uuid),
 }
 
 use In::{Low, Offer, Page};
@@ -77,6 +79,7 @@ fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec
                     Input::Outcome { ids: parse(ids), process, outcome, chance: 700 }
                 }
                 In::Said(said) => Input::Incidents(said),
+                In::Failed(process) => Input::ProcessFailed { process },
             })
             .collect();
         let decision = step(&state, &inputs, now);

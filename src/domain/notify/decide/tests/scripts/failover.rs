@@ -1,0 +1,58 @@
+//! Notifications whose process fails while it is sending them.
+
+use super::*;
+
+#[test]
+fn a_failed_process_releases_its_webhooks_but_not_its_emails() {
+    check(
+        "the webhook is sent again immediately, and the email never",
+        true,
+        vec![
+            (
+                0.0,
+                vec![Page(1, &[(0, EMAIL), (0, HOOK)], &[]), Offer(THEM, ROOM)],
+                "page 1; them claims 1-0; them claims 1-1",
+            ),
+            (3.0, vec![In::Failed(THEM), Offer(US, ROOM)], "postpone 1-1 0ms; us claims 1-1"),
+            (3.5, vec![In::Failed(THEM)], ""),
+            (4.0, vec![sent("1-1")], "sent 1-1; reached 1"),
+            (52.0, vec![Offer(US, ROOM)], "unknown 1-0"),
+        ],
+    );
+}
+
+#[test]
+fn a_suspended_process_cannot_settle_a_released_claim() {
+    check(
+        "only the outcome of the new claim counts",
+        true,
+        vec![
+            (0.0, vec![Page(1, &[(0, HOOK)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (3.0, vec![In::Failed(US), Offer(THEM, ROOM)], "postpone 1-0 0ms; them claims 1-0"),
+            (4.0, vec![permanent("1-0")], ""),
+            (
+                5.0,
+                vec![In::Outcome("1-0", THEM, AttemptOutcome::Sent { receipt: Arc::from("202") })],
+                "sent 1-0; reached 1",
+            ),
+        ],
+    );
+}
+
+#[test]
+fn a_subscription_waits_for_its_claim_to_expire() {
+    const SUBSCRIPTION: Channel = Channel::Subscription;
+    check(
+        "its events are ordered",
+        false,
+        vec![
+            (
+                0.0,
+                vec![Page(1, &[(0, SUBSCRIPTION)], &[]), Offer(THEM, &[(SUBSCRIPTION, 1)])],
+                "page 1; them claims 1-0",
+            ),
+            (3.0, vec![In::Failed(THEM)], ""),
+            (17.0, vec![], "postpone 1-0 0ms"),
+        ],
+    );
+}
