@@ -40,6 +40,7 @@ fn main() -> ExitCode {
         during: seconds("--seconds", 20),
         asleep: seconds("--asleep", 60),
         after: Duration::from_secs(10),
+        needs_sole_worker: true,
     };
     let config = if arguments.iter().any(|argument| argument == "--buffer") {
         "[buffer]\nenabled = true\n"

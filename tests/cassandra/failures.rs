@@ -16,6 +16,7 @@ const PACE: Pace = Pace {
     during: Duration::from_secs(8),
     asleep: Duration::from_secs(10),
     after: Duration::from_secs(4),
+    needs_sole_worker: false,
 };
 
 #[test]

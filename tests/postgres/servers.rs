@@ -17,6 +17,7 @@ const PACE: Pace = Pace {
     during: Duration::from_secs(2),
     asleep: Duration::ZERO,
     after: Duration::from_secs(2),
+    needs_sole_worker: false,
 };
 
 fn watch(contact: &http::Server, blind_after: &str) -> String {

@@ -8,7 +8,7 @@ use pd_base::time::Timestamp;
 use serde_json::Value;
 
 use super::buffering::Buffering;
-use super::installation::Installation;
+use super::installation::{Installation, Takeover};
 use super::load_senders::Sent;
 use crate::rig::poll;
 
@@ -18,8 +18,8 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);
 const IMPACT_MAX: Duration = Duration::from_secs(5);
 const ACCEPT_P999_MAX: Duration = Duration::from_secs(3);
 const ACCEPT_MAX: Duration = Duration::from_secs(5);
-const TAKEOVER_MAX: Duration = Duration::from_secs(8);
-const PAGE_MAX: Duration = Duration::from_secs(30);
+const TAKEOVER_MAX: Duration = Duration::from_secs(5);
+const PAGE_MAX: Duration = Duration::from_secs(10);
 const RECOVERED_MAX: Duration = Duration::from_secs(10);
 
 /// When the phases of a run began.
@@ -71,6 +71,8 @@ pub struct Figures {
     recovered: Option<Duration>,
     /// `None` without an outage buffer.
     buffering: Option<Buffering>,
+    /// Shows where the time of a failover went.
+    takeovers: Vec<Takeover>,
 }
 
 impl Figures {
@@ -139,6 +141,7 @@ impl Figures {
             page_max: accepted.iter().filter_map(page).max().unwrap_or_default(),
             recovered: (impact == Impact::Outage).then(|| recovered(sent, installation.servers.len(), times)),
             buffering: installation.has_buffer().then(|| Buffering::collect(installation, sent, &told.first)),
+            takeovers: installation.takeovers_since(times.broken),
         }
     }
 
@@ -225,6 +228,9 @@ impl fmt::Display for Figures {
         if let Some(buffering) = &self.buffering {
             write!(f, "; {buffering}")?;
         }
+        for Takeover { server, work, after } in &self.takeovers {
+            write!(f, "; server {server} took over {work} after {}", seconds(*after))?;
+        }
         match self.recovered {
             Some(Duration::MAX) => f.write_str("; never accepting again"),
             Some(recovered) => write!(f, "; accepting again after {}", seconds(recovered)),
@@ -281,6 +287,8 @@ fn recovered(sent: &[Sent], servers: usize, times: &Times) -> Duration {
 #[derive(Default)]
 pub(super) struct WebhookResults {
     pub(super) first: BTreeMap<String, Timestamp>,
+    /// When the incidents stage decided the page.
+    pub(super) decided: BTreeMap<String, Timestamp>,
     /// Keys that arrived with several ids.
     several_ids: Vec<String>,
     /// How many webhooks arrived again with the same id.
@@ -299,6 +307,11 @@ impl WebhookResults {
             }
             let at = told.first.entry(key.to_owned()).or_insert(request.received_at);
             *at = (*at).min(request.received_at);
+            let occurred_at =
+                body["event"]["occurred_at"].as_str().and_then(|at| at.parse::<jiff::Timestamp>().ok());
+            if let Some(at) = occurred_at {
+                told.decided.insert(key.to_owned(), Timestamp::from_millis(at.as_millisecond()));
+            }
             if !ids.entry(key.to_owned()).or_default().insert(request.header("x-webhook-id").to_owned()) {
                 told.repeated += 1;
             }

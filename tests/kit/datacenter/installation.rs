@@ -3,9 +3,12 @@
 use std::fs;
 use std::time::Duration;
 
+use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::config::{Cassandra, StoreUrl};
+use pd_base::time::Timestamp;
 use pd_store::cassandra::{Access, connect, default_replication, init};
 use pd_wire::status::Status;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, DATACENTERS, Datacenter};
@@ -170,16 +173,44 @@ impl Installation {
             .is_some_and(|status| status.process.buffer.is_some_and(|buffer| buffer.enabled))
     }
 
-    /// The index of the server that does the work; 0 if none reports that.
+    /// The index of the server that runs the incidents stage; 0 if none reports that.
     pub(super) fn worker(&self) -> usize {
-        let works = |rig: &Rig| {
-            let stages = status(rig).map(|status| status.process.stages).unwrap_or_default();
-            stages.iter().any(|stage| {
-                stage.name == "incidents" && stage.works_on.as_ref().is_some_and(|works| !works.is_empty())
-            })
-        };
+        let works = |rig: &Rig| work_of(rig).iter().any(|(stage, _)| stage == "incidents");
         let found = poll(Duration::from_secs(5), || self.servers.iter().any(works));
         if found { self.servers.iter().position(works).unwrap_or(0) } else { 0 }
+    }
+
+    /// The index of the server that runs both stages and sends the webhooks, unless that work is split.
+    pub(super) fn sole_worker(&self) -> Option<usize> {
+        self.servers.iter().position(does_all_work)
+    }
+
+    /// Moves all work to one server by suspending the others. Failing a server that has only part of the work would
+    /// understate the failover time.
+    pub(super) fn concentrate_work(&self) {
+        let worker = self.worker();
+        let others =
+            || self.servers.iter().enumerate().filter(|(index, _)| *index != worker).map(|(_, rig)| rig);
+        others().for_each(|rig| rig.signal(Signal::STOP));
+        let clock = SystemClock::new();
+        let has_all_work = poll(TIMEOUT, || {
+            self.servers[worker].trigger(&format!("concentrate-{}", clock.now().as_millis()));
+            std::thread::sleep(Duration::from_millis(200));
+            does_all_work(&self.servers[worker])
+        });
+        others().for_each(|rig| rig.signal(Signal::CONT));
+        assert!(has_all_work, "the only running server did not take over\n{}", self.said());
+        self.wait_ready();
+    }
+
+    /// The takeovers that the servers have logged since then, in order.
+    pub(super) fn takeovers_since(&self, since: Timestamp) -> Vec<Takeover> {
+        let mut takeovers = Vec::new();
+        for (server, rig) in self.servers.iter().enumerate() {
+            takeovers.extend(rig.output().lines().filter_map(|line| Takeover::parse(server, line, since)));
+        }
+        takeovers.sort_by_key(|takeover| takeover.after);
+        takeovers
     }
 
     pub(super) fn context(&self) -> &Context {
@@ -195,6 +226,42 @@ impl Installation {
         let said = self.servers.iter().zip(DATACENTERS);
         said.map(|(rig, home)| format!("== server beside {}\n{}\n", home.name(), rig.output())).collect()
     }
+}
+
+/// A server's log line about taking over work.
+pub(super) struct Takeover {
+    pub(super) server: usize,
+    /// The stage and the kind of work.
+    pub(super) work: String,
+    /// Since the failure.
+    pub(super) after: Duration,
+}
+
+impl Takeover {
+    fn parse(server: usize, line: &str, since: Timestamp) -> Option<Self> {
+        let (_, fields) = line.split_once("taking over work from an unresponsive process")?;
+        let at: jiff::Timestamp = line.split_whitespace().next()?.parse().ok()?;
+        let at = Timestamp::from_millis(at.as_millisecond());
+        let field = |name: &str| fields.split_whitespace().find_map(|field| field.strip_prefix(name));
+        let work = format!("{} {}", field("stage=")?, field("duty=")?);
+        (at >= since).then(|| Self { server, work, after: at.since(since) })
+    }
+}
+
+/// The stages that a server works on, each with a kind of work.
+fn work_of(rig: &Rig) -> Vec<(String, String)> {
+    let mut work = Vec::new();
+    for stage in status(rig).map(|status| status.process.stages).unwrap_or_default() {
+        work.extend(stage.works_on.unwrap_or_default().into_iter().map(|kind| (stage.name.clone(), kind)));
+    }
+    work
+}
+
+fn does_all_work(rig: &Rig) -> bool {
+    let work = work_of(rig);
+    [("incidents", "consuming"), ("notify", "consuming"), ("notify", "sending webhook")]
+        .iter()
+        .all(|(stage, kind)| work.contains(&((*stage).to_owned(), (*kind).to_owned())))
 }
 
 /// Creates the keyspace of a store URL, and its tables.

@@ -11,7 +11,7 @@ use pd_wire::status::BUFFERED_HEADER;
 
 use super::scenario::Pace;
 use crate::rig::event;
-use crate::rig::http::Connection;
+use crate::rig::http::{self, Connection};
 
 /// The pause before a broken connection is opened again.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
@@ -36,6 +36,16 @@ pub(super) struct Response {
     /// Whether it had `Retry-After`.
     pub(super) has_retry_after: bool,
     pub(super) is_buffered: bool,
+}
+
+impl Response {
+    pub(super) fn of(answer: &http::Response) -> Self {
+        Self {
+            status: answer.status,
+            has_retry_after: !answer.header("retry-after").is_empty(),
+            is_buffered: !answer.header(BUFFERED_HEADER).is_empty(),
+        }
+    }
 }
 
 impl Sent {
@@ -125,11 +135,7 @@ impl Target {
             let (at, began) = (clock.now(), clock.monotonic());
             let answer = open.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).ok();
             let took = clock.monotonic() - began;
-            let answer = answer.map(|answer| Response {
-                status: answer.status,
-                has_retry_after: !answer.header("retry-after").is_empty(),
-                is_buffered: !answer.header(BUFFERED_HEADER).is_empty(),
-            });
+            let answer = answer.as_ref().map(Response::of);
             if answer.is_none() {
                 connection = None;
             }

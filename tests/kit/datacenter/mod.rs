@@ -11,6 +11,7 @@ mod figures;
 pub mod installation;
 mod load_senders;
 pub mod on_postgres;
+mod quiet_service;
 mod replay;
 mod scenario;
 

@@ -4,6 +4,7 @@ use pd_base::clock::{Clock as _, SystemClock};
 
 use super::figures::{Figures, Impact, Times};
 use super::load_senders::LoadSenders;
+use super::scenario::ActiveLoad;
 use super::{Installation, Pace};
 
 /// Kills the server that does the work, and starts it again later.
@@ -39,15 +40,9 @@ fn under_load(
     failure: impl FnOnce(&mut Installation, &LoadSenders) -> Option<usize>,
 ) -> Figures {
     installation.wait_ready();
-    let (clock, routing_keys) = (SystemClock::new(), [installation.context().routing_key.clone()]);
-    let began = clock.now();
-    let load = LoadSenders::start(
-        installation.addresses(),
-        &routing_keys,
-        &format!("{name}-{}", began.as_millis()),
-        pace,
-    );
-    std::thread::sleep(pace.before);
+    let clock = SystemClock::new();
+    let ActiveLoad { load, began, .. } =
+        ActiveLoad::start(installation, name, pace, impact == Impact::StaysUp);
     let broken = clock.now();
     let down = failure(installation, &load);
     let mended = clock.now();

@@ -14,6 +14,7 @@ use super::Installation;
 use super::figures::{WebhookResults, first_accepted, quantile};
 use super::installation::status;
 use super::load_senders::{LoadSenders, Sent, routing_key_of_event};
+use super::quiet_service::{self, QUIET_SERVICES, QuietResult};
 use super::scenario::Pace;
 use crate::cluster::cql::{self, Consistency};
 use crate::cluster::{Cluster, DATACENTERS, NODES};
@@ -102,6 +103,8 @@ pub struct ReplayResult {
     due: usize,
     /// From the end of the overload until the return to normal; `None` if that never happened.
     recovered_after: Option<Duration>,
+    /// Only for [`Trouble::Overload`].
+    quiet: Option<QuietResult>,
 }
 
 /// What became of the events of one phase.
@@ -176,12 +179,14 @@ struct Run<'a> {
     course: Course,
     clock: SystemClock,
     routing_keys: Vec<String>,
+    quiet_keys: Vec<String>,
 }
 
 impl<'a> Run<'a> {
     fn of(cluster: &'a Cluster, installation: &'a Installation, course: Course) -> Self {
-        let routing_keys = installation.create_services(SERVICES);
-        Self { cluster, installation, course, clock: SystemClock::new(), routing_keys }
+        let mut routing_keys = installation.create_services(SERVICES + QUIET_SERVICES);
+        let quiet_keys = routing_keys.split_off(SERVICES);
+        Self { cluster, installation, course, clock: SystemClock::new(), routing_keys, quiet_keys }
     }
 
     fn all(&self) -> ReplayResult {
@@ -194,11 +199,23 @@ impl<'a> Run<'a> {
         let began = self.clock.now();
         std::thread::sleep(self.course.part.max(if due > 0 { ARCHIVE_AFTER } else { Duration::ZERO }));
         let troubled = self.clock.now();
-        let (mut sent, ended) = self.cause_overload(capacity, due);
+        let ((mut sent, ended), quiet) = std::thread::scope(|scope| {
+            let (addresses, routing_keys, lasts) =
+                (self.installation.addresses(), &self.quiet_keys, self.course.part);
+            let quiet = (self.course.trouble == Trouble::Overload)
+                .then(|| scope.spawn(move || quiet_service::send_triggers(&addresses, routing_keys, lasts)));
+            let overload = self.cause_overload(capacity, due);
+            (overload, quiet.map(|sender| sender.join().expect("a sender does not panic")))
+        });
         // As long as the return to normal may take, and some seconds more to show it.
         std::thread::sleep(self.course.part.max(RECOVERY_MAX + Duration::from_secs(5)));
         sent.extend(base.finish());
-        self.evaluate(capacity, due, &sent, (began, troubled, ended))
+        let result = self.evaluate(capacity, due, &sent, (began, troubled, ended));
+        let quiet = quiet.map(|triggers| {
+            let accepted = first_accepted(&triggers).into_keys().collect();
+            QuietResult::of(&triggers, &self.wait_for_webhooks(&accepted))
+        });
+        ReplayResult { quiet, ..result }
     }
 
     fn load(&self, name: &str, rate: f64) -> LoadSenders {
@@ -206,7 +223,15 @@ impl<'a> Run<'a> {
         #[expect(clippy::cast_precision_loss, reason = "some hundreds")]
         let pause = if rate > 0.0 { Duration::from_secs_f64(all as f64 / rate) } else { Duration::ZERO };
         let none = Duration::ZERO;
-        let pace = Pace { senders: SENDERS, pause, before: none, during: none, asleep: none, after: none };
+        let pace = Pace {
+            senders: SENDERS,
+            pause,
+            before: none,
+            during: none,
+            asleep: none,
+            after: none,
+            needs_sole_worker: false,
+        };
         let name = format!("{name}-{}", self.clock.now().as_millis());
         LoadSenders::start(self.installation.addresses(), &self.routing_keys, &name, &pace)
     }
@@ -354,6 +379,7 @@ impl<'a> Run<'a> {
             page_max: pages.last().copied().unwrap_or_default(),
             due,
             recovered_after: back,
+            quiet: None,
         }
     }
 }
@@ -387,6 +413,7 @@ impl ReplayResult {
         } else {
             hold(self.refused == 0, format!("{} refused", self.refused));
         }
+        found.extend(self.quiet.iter().flat_map(QuietResult::broken));
         found
     }
 }
@@ -415,6 +442,7 @@ impl fmt::Display for ReplayResult {
             self.page_p99.as_secs_f64(),
             self.page_max.as_secs_f64(),
             self.due,
-        )
+        )?;
+        self.quiet.iter().try_for_each(|quiet| write!(f, "; {quiet}"))
     }
 }

@@ -15,6 +15,7 @@ use crate::rig::power::Unsynced;
 
 /// How long a repaired cluster may take to recover. Generous: the machine may be busy with other tests.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
+const SOLE_WORKER_ATTEMPTS: usize = 10;
 /// Without these nodes, two of five remain.
 const QUORUM: [u8; 3] = [3, 4, 5];
 
@@ -29,6 +30,8 @@ pub struct Pace {
     /// How long a server is frozen.
     pub asleep: Duration,
     pub after: Duration,
+    /// Whether a server must have all the work before it fails. This takes time, and only matters for measurements.
+    pub needs_sole_worker: bool,
 }
 
 /// A failure. If a server fails, it is the one that does the work, because the others would not be missed.
@@ -115,6 +118,36 @@ impl Failure {
     }
 }
 
+/// The load of a run, once the time before the failure has passed.
+pub(super) struct ActiveLoad {
+    pub(super) load: LoadSenders,
+    pub(super) began: Timestamp,
+    /// The index of the active server.
+    pub(super) worker: usize,
+}
+
+impl ActiveLoad {
+    /// Starts again while the work is split, if that would distort the measurement.
+    pub(super) fn start(installation: &Installation, name: &str, pace: &Pace, server_fails: bool) -> Self {
+        let needs_sole_worker = server_fails && pace.needs_sole_worker;
+        let routing_keys = [installation.context().routing_key.clone()];
+        for _ in 0..SOLE_WORKER_ATTEMPTS {
+            let began = SystemClock::new().now();
+            let name = format!("{name}-{}", began.as_millis());
+            let load = LoadSenders::start(installation.addresses(), &routing_keys, &name, pace);
+            std::thread::sleep(pace.before);
+            let worker =
+                if needs_sole_worker { installation.sole_worker() } else { Some(installation.worker()) };
+            if let Some(worker) = worker {
+                return Self { load, began, worker };
+            }
+            load.finish();
+            installation.concentrate_work();
+        }
+        panic!("the work stays split between servers\n{}", installation.said());
+    }
+}
+
 /// A run with one failure.
 struct Scenario<'a> {
     cluster: &'a Cluster,
@@ -131,12 +164,8 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
         cluster.wait_until_whole(RECOVERY_TIMEOUT);
     }
     installation.wait_ready();
-    let routing_keys = [installation.context().routing_key.clone()];
-    let began = clock.now();
-    let name = format!("{}-{}", failure.name(), began.as_millis());
-    let load = LoadSenders::start(installation.addresses(), &routing_keys, &name, pace);
-    std::thread::sleep(pace.before);
-    let worker = installation.worker();
+    let ActiveLoad { load, began, worker } =
+        ActiveLoad::start(installation, failure.name(), pace, failure.affects_server());
     let mut course = Scenario { cluster, installation, failure, worker };
     let broken = clock.now();
     course.inject();
