@@ -350,7 +350,8 @@ impl AdmissionState {
 
     fn check(&mut self, sender: Option<SenderId>, bytes: usize, now: Duration) -> bool {
         let backlog = self.backlog.as_mut().filter(|_| !mutants::is(Mutant::BacklogWithoutBound));
-        let backlog = backlog.map_or(Ok(()), |(_, backlog)| backlog.check(now, sender));
+        // A routing key in the body is not known yet. It may be a quiet one, so it is checked once the body is read.
+        let backlog = backlog.zip(sender).map_or(Ok(()), |((_, backlog), sender)| backlog.check(now, sender));
         let checked = backlog.and_then(|()| self.quota.check(self.limit.bound(), sender, bytes));
         match checked {
             Ok(()) => {}

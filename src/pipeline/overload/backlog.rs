@@ -2,8 +2,10 @@
 //!
 //! A door can be faster than the stages behind it. Then its backlog grows for as long as that lasts, and in the end
 //! everything in it is late. So no more may wait than the stages process within [`DELAY_MAX`], at the best speed of the
-//! last minute: a store that is slow for half a minute is no reason to reject events. While nothing has to wait, the
-//! speed only shows how much came, so many inputs are allowed.
+//! last minute. While nothing has to wait, the speed only shows how much came, so many inputs are allowed.
+//!
+//! The limit is meant to stop a flood, so there are two exceptions. Normal traffic may wait for longer, because a store
+//! that is slow for half a minute is no reason to reject it. And a quiet sender is accepted even beyond the limit.
 //!
 //! If nothing is processed at all, the stage's process or its store is down, and the door has to stay open meanwhile.
 //! So the limit applies only while there is progress. What arrives while there is none does not count: it will be late
@@ -19,6 +21,15 @@ use super::{Bound, PipelineProgress, SenderId, StageProgress};
 /// minutes. And while inputs continue at two thirds of the stages' speed, it takes twice as long until nothing has to
 /// wait any more, which should be less than a minute.
 const DELAY_MAX: Duration = Duration::from_secs(15);
+
+/// How much normal traffic may wait, whatever the speed of the stages. It is the most that recently arrived without
+/// having to wait.
+const NORMAL_TRAFFIC_KEPT: Duration = Duration::from_secs(40);
+
+/// A known sender may always have this many inputs waiting, unless there are more than [`QUIET_SENDERS_MAX`] senders.
+const QUIET_INPUTS: usize = 8;
+/// A flood can be spread over many routing keys, so that each of them looks quiet.
+const QUIET_SENDERS_MAX: usize = 512;
 
 /// An input that waits for longer had to wait; below that, it is the usual latency.
 const WAITED: Duration = Duration::from_secs(2);
@@ -154,20 +165,31 @@ impl Backlog {
         self.measure(now, inputs, had_to_wait);
     }
 
-    /// Whether one more input of this sender may be accepted. Without a sender, only the total counts.
-    pub fn check(&mut self, now: Duration, sender: Option<SenderId>) -> Result<(), QuotaExceeded> {
+    /// Whether one more input of this sender may be accepted.
+    pub fn check(&mut self, now: Duration, sender: SenderId) -> Result<(), QuotaExceeded> {
         self.forget_if_stalled(now);
-        self.quota.check(self.bound(now), sender, 0)
+        let is_quiet = sender != SenderId::Unknown
+            && self.quota.inputs_of(sender) < QUIET_INPUTS
+            && self.quota.senders() <= QUIET_SENDERS_MAX;
+        if is_quiet {
+            return Ok(());
+        }
+        self.quota.check(self.bound(now), Some(sender), 0)
     }
 
     /// The present limit.
     pub fn max(&self, now: Duration) -> usize {
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "is bounded at once")]
-        let most = |per_second: f64| (per_second * DELAY_MAX.as_secs_f64()) as usize;
-        match self.best(now) {
-            Some(per_second) => most(per_second).clamp(INPUTS_MIN.min(self.unknown), INPUTS_MAX),
-            None => self.unknown,
+        let recent = || self.speeds.iter().filter(|speed| now.saturating_sub(speed.at) < MEMORY);
+        if !recent().any(|speed| speed.waited) {
+            return self.unknown;
         }
+        let allowed_by = |speed: &Speed| {
+            let period = if speed.waited { DELAY_MAX } else { NORMAL_TRAFFIC_KEPT };
+            speed.per_second * period.as_secs_f64()
+        };
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "is bounded at once")]
+        let allowed = recent().map(allowed_by).fold(0.0, f64::max) as usize;
+        allowed.clamp(INPUTS_MIN.min(self.unknown), INPUTS_MAX)
     }
 
     /// Inputs that wait and count.
@@ -191,13 +213,6 @@ impl Backlog {
         // The stages' speed depends on the number of inputs, not their size; and they are in the journal, not in
         // memory.
         Bound { bytes: usize::MAX / 4, inputs: self.max(now) }
-    }
-
-    /// The best recent speed; `None` if nothing had to wait.
-    fn best(&self, now: Duration) -> Option<f64> {
-        let lately = self.speeds.iter().filter(|speed| now.saturating_sub(speed.at) < MEMORY);
-        let waited = lately.clone().any(|speed| speed.waited);
-        lately.map(|speed| speed.per_second).reduce(f64::max).filter(|_| waited)
     }
 
     fn has_to_wait(&self, now: Duration) -> bool {

@@ -82,6 +82,11 @@ impl SenderQuota {
         }
     }
 
+    /// Number of waiting inputs of this sender.
+    pub(super) fn inputs_of(&self, sender: SenderId) -> usize {
+        self.senders.get(&sender).map_or(0, |held| held.inputs)
+    }
+
     pub fn bytes(&self) -> usize {
         self.all.bytes
     }

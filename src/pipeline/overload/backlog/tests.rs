@@ -3,8 +3,8 @@
 use super::*;
 use pd_domain::service::RoutingKey;
 
-fn key(n: u8) -> Option<SenderId> {
-    Some(SenderId::Known(RoutingKey::from_random([n; 16])))
+fn key(n: u8) -> SenderId {
+    SenderId::Known(RoutingKey::from_random([n; 16]))
 }
 
 /// A door and the stages behind it, in steps of a quarter of a second.
@@ -46,7 +46,7 @@ impl Bench {
             for ((sender, count), accepted) in senders.iter().zip(&mut accepted) {
                 if round < *count && self.backlog.check(self.now, key(*sender)).is_ok() {
                     *accepted += 1;
-                    self.backlog.stored(self.now, self.next, std::iter::once(key(*sender)));
+                    self.backlog.stored(self.now, self.next, std::iter::once(Some(key(*sender))));
                     self.undone.push_back(1);
                     self.next += 1;
                 }
@@ -151,4 +151,39 @@ fn who_is_refused_is_told_when_half_of_it_is_done() {
     let half = bench.backlog.half_in().unwrap_or_default();
     assert!((6.0..=12.0).contains(&half), "{half}");
     assert!(bench.backlog.fill(bench.now) > 0.7);
+}
+
+#[test]
+fn normal_traffic_is_accepted_while_the_stages_barely_move_for_half_a_minute() {
+    let mut bench = Bench::new();
+    let senders: Vec<_> = (1..=32).map(|sender| (sender, 2)).collect();
+    bench.run(60, &senders, 90);
+    for _ in 0..30 * 4 {
+        assert_eq!(bench.step(&senders, 2), [2; 32], "at {:?}", bench.now);
+    }
+}
+
+#[test]
+fn a_quiet_sender_is_accepted_when_the_limit_drops_below_the_backlog() {
+    let mut bench = Bench::new();
+    let flood: Vec<_> = (1..=32).map(|sender| (sender, 20)).collect();
+    bench.run(8, &flood, 50);
+    assert!(bench.backlog.fill(bench.now) > 1.0, "{}", bench.backlog.fill(bench.now));
+    assert_eq!(bench.backlog.check(bench.now, key(1)), Err(QuotaExceeded::Total));
+    assert_eq!(bench.backlog.check(bench.now, SenderId::Unknown), Err(QuotaExceeded::Total));
+    assert_eq!(bench.step(&[(100, 100)], 0), [QUIET_INPUTS]);
+}
+
+#[test]
+fn a_flood_of_quiet_senders_is_bounded() {
+    let mut backlog = Backlog::new(10);
+    let mut accepted = 0;
+    for number in 0..10_000_u128 {
+        let sender = SenderId::Known(RoutingKey::from_random(number.to_le_bytes()));
+        if backlog.check(Duration::ZERO, sender).is_ok() {
+            backlog.stored(Duration::ZERO, accepted, std::iter::once(Some(sender)));
+            accepted += 1;
+        }
+    }
+    assert_eq!(backlog.inputs(), QUIET_SENDERS_MAX + 1);
 }
