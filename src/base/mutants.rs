@@ -131,6 +131,8 @@ mutants! {
     OutagePagesForgotten,
     /// Outage pages are sent without a pause between them.
     OutagePagesUncapped,
+    /// An event that overtook the backlog is decided again when a process reads its entry anew.
+    OvertakingForgotten,
     /// Truncated slots are not sealed: an append there is reported as successful.
     NoSealOnTruncation,
     /// A door accepts all that its store accepts, however far behind the stages are.

@@ -296,6 +296,12 @@ impl Channel {
         }
     }
 
+    /// Whether a second copy of a message is harmless, whenever it arrives. That is not so for a subscription: its events
+    /// are ordered, and a late copy could follow its successor.
+    pub fn is_idempotent(self) -> bool {
+        self.spec().deduplicates && self != Self::Subscription
+    }
+
     /// A channel whose addresses belong to an account with one provider.
     const fn app(contact_type: &'static str, label: &'static str) -> ChannelSpec {
         ChannelSpec {

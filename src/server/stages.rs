@@ -146,9 +146,10 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
     };
     let mut stage = Notify::new(sender.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
     let marker = marker_of("deciding-notify")?;
-    if let Some(leave_for) = leave_for {
-        stage = stage.with_peers(leave_for);
-    }
+    stage = match leave_for {
+        Some(leave_for) => stage.with_peers(leave_for),
+        None => stage.sending_early(),
+    };
     let (mut notify_loop, notify) = Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker);
     notify_loop.migrate_after(&incidents);
     let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, messenger, loading };

@@ -117,6 +117,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "6/team-incidents.jsonl",
             "7/format-incidents.jsonl",
             "7/outages-incidents.jsonl",
+            "7/cursors-incidents.jsonl",
             "7/catalog-incidents.jsonl",
             "7/response-incidents.jsonl",
             "7/history-incidents.jsonl",

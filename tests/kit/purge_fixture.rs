@@ -253,7 +253,7 @@ impl Fixture {
             for entry in entries {
                 let arrivals = self.stage.read(&log, cursor.next, &entry).unwrap();
                 inputs.extend(arrivals.into_iter().filter_map(|arrival| arrival.input));
-                cursor = Cursor { next: cursor.next.next(), skip: 0, previous: entry.id };
+                cursor = Cursor::at(cursor.next.next(), entry.id);
             }
             cursors.push((log, cursor));
         }
@@ -274,7 +274,7 @@ impl Fixture {
 
     /// Lets the notify stage record that it has read the whole incidents journal.
     pub async fn notify(&mut self) {
-        let cursor = Cursor { next: self.incidents.next, skip: 0, previous: self.incidents.previous };
+        let cursor = Cursor::at(self.incidents.next, self.incidents.previous);
         let body = Body::<()> {
             cursors: vec![(JournalName::incidents(), cursor)],
             dropped: Vec::new(),

@@ -73,6 +73,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::OutagePageNotRecorded, 4, Mode::Outage),
     (Mutant::OutagePagesForgotten, 13, Mode::Outage),
     (Mutant::OutagePagesUncapped, 1, Mode::Outage),
+    (Mutant::OvertakingForgotten, 1, Mode::Overload),
 ];
 
 /// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
-use pd_domain::event::EventAddress;
+use pd_domain::event::{EventAction, EventAddress, Severity};
 use pd_domain::incidents::decide::decide;
 use pd_domain::incidents::evolve::evolve;
 use pd_domain::incidents::fact::Fact;
@@ -19,7 +19,7 @@ use pd_domain::incidents::state::State;
 use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
 use uuid::Uuid;
 
-use crate::stage::{Error, InputPosition, Lanes, SourceInput, Stage, WakeReason, Wakeup};
+use crate::stage::{Error, InputPosition, Lanes, Priority, SourceInput, Stage, WakeReason, Wakeup};
 
 pub use self::keys::load_keys;
 pub(crate) use self::read::events as read_events;
@@ -80,6 +80,19 @@ impl Stage for Incidents {
 
     fn goes_first(&self, log: &JournalName) -> bool {
         log.door().is_none_or(|(_, kind)| kind == DoorJournal::Commands)
+    }
+
+    fn priority(input: &Input) -> Option<Priority> {
+        let Input::Event(event) = input else { return None };
+        let is_critical = event.digest.as_ref().is_some_and(|excerpt| excerpt.severity == Severity::Critical);
+        Some(Priority {
+            routing_key: event.routing_key,
+            is_critical_trigger: is_critical && event.action == EventAction::Trigger,
+        })
+    }
+
+    fn allows_overtaking(state: &State) -> bool {
+        state.has_format_7()
     }
 
     fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {

@@ -1,7 +1,7 @@
 //! The task that sends what this process has claimed, and reports the outcomes.
 //!
-//! A claim is passed to the task only after its append was confirmed, and is sent at most once. Every claim gets an
-//! outcome, unless the process ends first: then the claim's deadline settles it.
+//! A claim is passed to the task only after its append was confirmed (but see `Notify::sending_early`), and is sent at
+//! most once. Every claim gets an outcome, unless the process ends first: then the claim's deadline settles it.
 
 mod offers;
 
@@ -157,12 +157,15 @@ impl Sender {
         self.clock.now()
     }
 
-    /// Sends what these facts claim. Must be called only after this process's append of them was confirmed; `state`
-    /// includes them.
-    pub fn claimed(&self, facts: &[Fact], state: &State) {
+    /// Sends what these facts claim on the selected channels; `state` includes the facts. Their append must be confirmed,
+    /// unless the channels are idempotent.
+    pub(super) fn send_claims(&self, facts: &[Fact], state: &State, is_selected: impl Fn(Channel) -> bool) {
         for fact in facts {
             let Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { continue };
-            if *process != self.process {
+            let notification = ids.iter().find_map(|id| state.notifications.get(id));
+            let is_selected =
+                notification.is_some_and(|notification| is_selected(notification.contact.channel));
+            if *process != self.process || !is_selected {
                 continue;
             }
             let Some(claim) = Claim::read(ids, *deadline, state, self.clock.monotonic()) else { continue };

@@ -30,13 +30,14 @@ pub struct Notify {
     epoch: watch::Receiver<Option<u32>>,
     /// What others are to try first; `None`: there are no others.
     deferred: Option<Deferred>,
+    sends_early: bool,
 }
 
 impl Notify {
     /// `sender` gets what the stage claims, and `incidents` is woken after every append of facts. Nothing is claimed
     /// before the state has reached `epoch`: what a restored backup had planned may have been sent already.
     pub fn new(sender: Sender, incidents: Wakeup, epoch: u32) -> Self {
-        Self { sender, incidents, epoch: watch::channel(Some(epoch)).1, deferred: None }
+        Self { sender, incidents, epoch: watch::channel(Some(epoch)).1, deferred: None, sends_early: false }
     }
 
     /// For an epoch that is not known yet: until it is, nothing is sent.
@@ -52,6 +53,19 @@ impl Notify {
     pub fn with_peers(mut self, leave_for: Duration) -> Self {
         self.deferred = Some(Deferred::new(self.sender.process(), leave_for));
         self
+    }
+
+    /// For the only process: sends on idempotent channels while the claim is being appended, which takes one disk sync
+    /// out of the latency. No other process can take the slot. After a crash, the message is sent again with the same ID,
+    /// whether or not its claim was recorded, because the ID comes from the incidents journal.
+    #[must_use]
+    pub fn sending_early(mut self) -> Self {
+        self.sends_early = true;
+        self
+    }
+
+    fn is_sent_early(&self, channel: Channel) -> bool {
+        self.sends_early && channel.is_idempotent()
     }
 
     /// The notifications that this process defers to others at present.
@@ -197,8 +211,12 @@ impl Stage for Notify {
         self.sender.offers(state, channels, self.deferred_ids())
     }
 
+    fn before_append(&mut self, facts: &[Fact], state: &State) {
+        self.sender.send_claims(facts, state, |channel| self.is_sent_early(channel));
+    }
+
     fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {
-        self.sender.claimed(facts, state);
+        self.sender.send_claims(facts, state, |channel| !self.is_sent_early(channel));
         if let Some(left) = &mut self.deferred {
             left.appended(facts, self.sender.now());
         }

@@ -10,6 +10,7 @@ use pd_base::time::Timestamp;
 use pd_store::journal::{ENTRY_BYTES_MAX, Entry};
 
 use super::crash_marker::last_positions;
+use super::overtaking::PAUSE_AFTER_FAILURE;
 use super::pending_cursors::PendingCursors;
 use super::poison_tracker::panic_text;
 use super::run::BatchInputs;
@@ -36,11 +37,8 @@ impl<S: Stage> Loop<S> {
         if self.local_inputs.is_empty() {
             self.batch_inputs = BatchInputs::All;
         }
-        let mut batch = self.sources.take(if self.batch_inputs == BatchInputs::LocalOnly || !consumes {
-            0
-        } else {
-            limit
-        });
+        let reads_sources = consumes && self.batch_inputs != BatchInputs::LocalOnly;
+        let mut batch = self.take_batch(if reads_sources { limit } else { 0 });
         let now = self.env.clock.now();
         let due = self.next_due().is_some_and(|at| at <= now)
             && self.not_before.is_none_or(|at| at <= self.env.clock.monotonic());
@@ -85,6 +83,7 @@ impl<S: Stage> Loop<S> {
             return Ok(BatchResult::Progress);
         }
         let entry = self.entry(now, bytes);
+        self.stage.before_append(&body.facts, &state);
         if mutants::is(Mutant::SendBeforeClaim) {
             self.stage.on_appended(&body.facts, &Arc::new(state.clone()));
         }
@@ -100,6 +99,21 @@ impl<S: Stage> Loop<S> {
         self.append(entry, body, state, (batch.positions.len(), own)).await
     }
 
+    /// Takes up to `limit` inputs in order, and a few that would otherwise wait for more than the next batch.
+    fn take_batch(&mut self, limit: usize) -> Batch<S::Input> {
+        let mut batch = self.sources.take(limit);
+        // A single input stays alone, so that splitting a batch that fails comes to an end.
+        let overtaking_max = limit / 2;
+        if overtaking_max > 0
+            && self.sources.waiting() > limit
+            && S::allows_overtaking(&self.replica.state)
+            && self.env.clock.monotonic() >= self.in_order_until
+        {
+            self.sources.take_overtaking(&mut batch, overtaking_max);
+        }
+        batch
+    }
+
     fn entry(&self, now: Timestamp, body: Bytes) -> Entry {
         Entry { id: self.env.ids.uuid(now), writer: self.env.process, at: now, format: FORMAT, body }
     }
@@ -113,7 +127,7 @@ impl<S: Stage> Loop<S> {
         now: Timestamp,
     ) -> Option<(Vec<S::Fact>, S::State)> {
         let alone = batch.positions.len() == 1 && self.poison.is_suspected(&batch.positions[0]);
-        self.crash_marker.begin(&last_positions(&batch.positions), alone);
+        self.crash_marker.begin(&last_positions(batch.positions_in_order()), alone);
         self.settings.watchdog.begin(self.env.clock.monotonic());
         let state = &self.replica.state;
         let decided = catch_unwind(AssertUnwindSafe(|| S::decide(state, &batch.inputs, now)));
@@ -124,6 +138,7 @@ impl<S: Stage> Loop<S> {
             Err(panic) => {
                 let reason: Arc<str> = Arc::from(format!("processing panicked: {}", panic_text(&*panic)));
                 tracing::error!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "cannot process a batch");
+                self.in_order_until = self.env.clock.monotonic() + PAUSE_AFTER_FAILURE;
                 self.split_or_quarantine(batch, own, &reason);
                 None
             }
@@ -141,7 +156,7 @@ impl<S: Stage> Loop<S> {
         match (batch.positions.len(), own) {
             (0 | 1, 0) | (0, 1) => self.quarantine(batch, own, reason),
             (1.., 1..) => self.batch_inputs = BatchInputs::JournalsFirst,
-            (size, 0) | (0, size) => self.limit = (size / 2).max(1),
+            (size, 0) | (0, size) => self.limit = ((size - batch.overtaking) / 2).max(1),
         }
     }
 

@@ -1,5 +1,6 @@
 //! The body of a stage's entry: cursors and facts, together or not at all.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use bytes::Bytes;
@@ -26,11 +27,26 @@ pub struct Cursor {
     /// Id of the entry before `next`, to detect a store restored from a backup; nil at 0, and where recovery accepted
     /// that the entry before is gone.
     pub previous: Uuid,
+    /// Later inputs that were consumed ahead of a backlog, each as its slot and its index in that entry. Only from
+    /// storage format 7, because an older release would consume them again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub ahead: BTreeSet<(Seq, u32)>,
+}
+
+impl Cursor {
+    /// At the start of an entry.
+    pub fn at(next: Seq, previous: Uuid) -> Self {
+        Self { next, skip: 0, previous, ahead: BTreeSet::new() }
+    }
+
+    pub fn has_consumed(&self, seq: Seq, index: u32) -> bool {
+        (seq, index) < (self.next, self.skip) || self.ahead.contains(&(seq, index))
+    }
 }
 
 impl Default for Cursor {
     fn default() -> Self {
-        Self { next: Seq::FIRST, skip: 0, previous: Uuid::nil() }
+        Self::at(Seq::FIRST, Uuid::nil())
     }
 }
 

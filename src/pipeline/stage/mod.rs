@@ -13,6 +13,7 @@ mod error;
 mod follow;
 mod load;
 mod note;
+mod overtaking;
 mod ownership;
 mod parallel;
 mod pending_cursors;
@@ -39,6 +40,7 @@ use uuid::Uuid;
 pub use body::{Body, Cursor, FORMAT, filter_facts};
 pub use crash_marker::{CrashMarker, FileCrashMarker, NoCrashMarker, Suspects};
 pub use error::Error;
+pub use overtaking::Priority;
 pub use ownership::WorkKind;
 pub use process_env::{Handle, ProcessEnv, Settings};
 pub use read_barrier::{ReadBarrier, Stale};
@@ -105,6 +107,18 @@ pub trait Stage: Send + 'static {
     /// Whether this source's inputs go before all others, whenever they were accepted.
     fn goes_first(&self, log: &JournalName) -> bool;
 
+    /// `None` for an input that never overtakes a backlog.
+    fn priority(input: &Self::Input) -> Option<Priority> {
+        let _ = input;
+        None
+    }
+
+    /// Whether inputs may overtake a backlog. Every process must be able to read [`Cursor::ahead`] then.
+    fn allows_overtaking(state: &Self::State) -> bool {
+        let _ = state;
+        false
+    }
+
     /// Reads an entry of a source into inputs. What a sender sent and nobody can read becomes an input that says so:
     /// nothing is dropped.
     ///
@@ -156,6 +170,11 @@ pub trait Stage: Send + 'static {
 
     /// Inputs that this process adds to each of its batches, such as its free capacity for these lanes.
     fn extra_inputs(&mut self, state: &Self::State, lanes: &Lanes) -> Vec<Self::Input>;
+
+    /// Called before this process appends these facts. They may never become durable.
+    fn before_append(&mut self, facts: &[Self::Fact], state: &Self::State) {
+        let _ = (facts, state);
+    }
 
     /// Called after this process has appended these facts, in this order; `state` includes them.
     fn on_appended(&mut self, facts: &[Self::Fact], state: &Arc<Self::State>);

@@ -91,7 +91,7 @@ impl PoisonTracker {
 
 /// Whether the input at this position is still to be consumed.
 fn is_ahead(place: &InputPosition, cursor: Option<&Cursor>) -> bool {
-    cursor.is_none_or(|cursor| (cursor.next, cursor.skip) <= (place.seq, place.index))
+    cursor.is_none_or(|cursor| !cursor.has_consumed(place.seq, place.index))
 }
 
 pub(super) fn panic_text(panic: &(dyn Any + Send)) -> &str {

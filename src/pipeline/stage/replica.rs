@@ -294,7 +294,7 @@ impl<S: Stage> Replica<S> {
     }
 
     pub(super) fn cursor(&self) -> Cursor {
-        Cursor { next: self.next, skip: 0, previous: self.previous }
+        Cursor::at(self.next, self.previous)
     }
 }
 

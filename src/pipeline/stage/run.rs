@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use super::batch::BatchResult;
 use super::load::StartBlocker;
+use super::overtaking::PAUSE_AFTER_FAILURE;
 use super::ownership::Ownership;
 use super::pending_cursors::PendingCursors;
 use super::poison_tracker::PoisonTracker;
@@ -46,6 +47,8 @@ pub struct Loop<S: Stage> {
     /// The rules fail without any input: there is nothing to quarantine, only to wait.
     pub(super) stuck: bool,
     pub(super) poison: PoisonTracker,
+    /// No input overtakes the backlog before this monotonic time.
+    pub(super) in_order_until: Duration,
     pub(super) pending_cursors: PendingCursors,
     /// Timers that led to no fact are not decided again before this.
     pub(super) not_before: Option<Duration>,
@@ -122,6 +125,11 @@ impl<S: Stage> Loop<S> {
         let (status, status_seen) = watch::channel(Status { next: replica.next, ..Status::default() });
         let (local_sender, local) = mpsc::channel(LOCAL_MAX);
         let suspicion = PoisonTracker::new(mark.suspects());
+        let in_order_until = if suspicion.has_suspects() {
+            world.clock.monotonic() + PAUSE_AFTER_FAILURE
+        } else {
+            Duration::ZERO
+        };
         let (publish_landmarks, landmarks) = watch::channel(Arc::default());
         let (halt, halted) = mpsc::channel(1);
         let synced_at = watch::Sender::new(Duration::ZERO);
@@ -140,6 +148,7 @@ impl<S: Stage> Loop<S> {
         };
         let this = Self {
             limit: settings.batch_max.min(1024),
+            in_order_until,
             checked_at: world.clock.monotonic(),
             appended_at: None,
             loading: false,

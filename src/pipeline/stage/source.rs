@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use imbl::OrdMap;
+use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_store::journal::{self, JournalName, JournalStore, ReadResult, Seq};
 use uuid::Uuid;
 
 use super::cursor_check::check_cursor;
+use super::overtaking;
 use super::{Cursor, Error, InputPosition, SourceInput, Stage, WakeReason};
 
 /// Bytes read from one source at a time, and so about how much of it is held undecided.
@@ -30,12 +32,12 @@ struct Item<I> {
 struct Source<I> {
     journal: JournalName,
     goes_first: bool,
+    /// What has been taken.
+    cursor: Cursor,
     /// The next entry to read.
     next: Seq,
     /// The id of the entry before it.
     previous: Uuid,
-    /// How many inputs of the next entry were consumed already.
-    skip: u32,
     waiting: VecDeque<Item<I>>,
     /// Whether there may be something to read.
     hinted: bool,
@@ -53,8 +55,27 @@ pub(super) struct Sources<S: Stage> {
 pub(super) struct Batch<I> {
     pub(super) inputs: Vec<I>,
     pub(super) positions: Vec<InputPosition>,
+    /// How many of the last positions are ahead of the backlog.
+    pub(super) overtaking: usize,
     /// The cursors once all of it is consumed.
     pub(super) cursors: Vec<(JournalName, Cursor)>,
+}
+
+impl<I> Batch<I> {
+    /// The positions of the inputs that were next in their sources.
+    pub(super) fn positions_in_order(&self) -> &[InputPosition] {
+        &self.positions[..self.positions.len() - self.overtaking]
+    }
+
+    fn push(&mut self, input: I, journal: &JournalName, seq: Seq, index: u32) {
+        self.inputs.push(input);
+        self.positions.push(InputPosition { journal: journal.clone(), seq, index });
+    }
+
+    fn set_cursor(&mut self, source: &Source<I>) {
+        self.cursors.retain(|(journal, _)| *journal != source.journal);
+        self.cursors.push((source.journal.clone(), source.cursor.clone()));
+    }
 }
 
 impl<S: Stage> Sources<S> {
@@ -172,7 +193,8 @@ impl<S: Stage> Sources<S> {
     /// Takes at most `max` inputs: those with priority, then the others in order of acceptance. The order within a
     /// source is kept.
     pub(super) fn take(&mut self, max: usize) -> Batch<S::Input> {
-        let mut batch = Batch { inputs: Vec::new(), positions: Vec::new(), cursors: Vec::new() };
+        let mut batch =
+            Batch { inputs: Vec::new(), positions: Vec::new(), overtaking: 0, cursors: Vec::new() };
         let mut moved: Vec<Option<Cursor>> = vec![None; self.sources.len()];
         while batch.inputs.len() < max {
             let head = |source: &Source<S::Input>| {
@@ -186,21 +208,36 @@ impl<S: Stage> Sources<S> {
             let Some(item) = source.waiting.pop_front() else { break };
             moved[at] = Some(item.after);
             if let Some(input) = item.input {
-                batch.inputs.push(input);
-                batch.positions.push(InputPosition {
-                    journal: source.journal.clone(),
-                    seq: item.seq,
-                    index: item.index,
-                });
+                batch.push(input, &source.journal, item.seq, item.index);
             }
         }
-        batch.cursors = self
-            .sources
-            .iter()
-            .zip(moved)
-            .filter_map(|(source, cursor)| Some((source.journal.clone(), cursor?)))
-            .collect();
+        for (source, cursor) in self.sources.iter_mut().zip(moved) {
+            let Some(cursor) = cursor else { continue };
+            let ahead = source.cursor.ahead.split_off(&(cursor.next, cursor.skip));
+            source.cursor = Cursor { ahead, ..cursor };
+            batch.set_cursor(source);
+        }
         batch
+    }
+
+    /// Adds up to `max` inputs that need not wait for the backlog. Each leaves a gap, which the cursor passes later.
+    pub(super) fn take_overtaking(&mut self, batch: &mut Batch<S::Input>, max: usize) {
+        let queues = self.sources.iter().map(|source| {
+            source.waiting.iter().map(|item| Some((item.accepted_at, S::priority(item.input.as_ref()?)?)))
+        });
+        for (queue, position) in overtaking::select(queues).into_iter().take(max) {
+            let source = &mut self.sources[queue];
+            // Skipping only this source could reorder the inputs of a routing key.
+            if source.cursor.ahead.len() >= overtaking::AHEAD_MAX {
+                break;
+            }
+            let item = &mut source.waiting[position];
+            let Some(input) = item.input.take() else { continue };
+            source.cursor.ahead.insert((item.seq, item.index));
+            batch.push(input, &source.journal, item.seq, item.index);
+            batch.overtaking += 1;
+            batch.set_cursor(source);
+        }
     }
 }
 
@@ -228,7 +265,7 @@ impl<I> Source<I> {
             goes_first,
             next: cursor.next,
             previous: cursor.previous,
-            skip: cursor.skip,
+            cursor,
             waiting: VecDeque::new(),
             hinted: true,
             ended: false,
@@ -263,7 +300,7 @@ impl<I> Source<I> {
         journal: &dyn JournalStore,
         bytes_max: usize,
     ) -> Result<(), Error> {
-        let ground = Cursor { next: self.next, skip: 0, previous: self.previous };
+        let ground = Cursor::at(self.next, self.previous);
         if !self.checked {
             check_cursor(journal, &self.journal, &ground).await?;
             self.checked = true;
@@ -293,15 +330,17 @@ impl<I> Source<I> {
             arrivals.push(SourceInput { accepted_at: entry.at, input: None });
         }
         let last = arrivals.len() - 1;
-        let skip = std::mem::take(&mut self.skip) as usize;
+        let skip = if seq == self.cursor.next { self.cursor.skip as usize } else { 0 };
         for (at, arrival) in arrivals.into_iter().enumerate().skip(skip) {
             let index = u32::try_from(at).unwrap_or(u32::MAX);
             let after = if at == last {
-                Cursor { next: seq.next(), skip: 0, previous: entry.id }
+                Cursor::at(seq.next(), entry.id)
             } else {
-                Cursor { next: seq, skip: index + 1, previous: self.previous }
+                Cursor { skip: index + 1, ..Cursor::at(seq, self.previous) }
             };
             let SourceInput { accepted_at, input } = arrival;
+            let was_taken = self.cursor.has_consumed(seq, index) && !mutants::is(Mutant::OvertakingForgotten);
+            let input = input.filter(|_| !was_taken);
             self.waiting.push_back(Item { seq, index, after, accepted_at, input });
         }
         self.next = seq.next();

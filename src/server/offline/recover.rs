@@ -154,7 +154,7 @@ async fn check_cursors(
         found.push(Mismatch {
             reader: reader.clone(),
             finding: Finding { log: reader.to_string(), problem, remedy },
-            cursor: Some((source.clone(), Cursor { next: at, skip: 0, previous })),
+            cursor: Some((source.clone(), Cursor::at(at, previous))),
         });
     }
     Ok(())

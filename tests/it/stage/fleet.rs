@@ -53,6 +53,8 @@ pub(super) struct Fleet {
     pub(super) sent: Sent,
     pub(super) transport_modes: Arc<Mutex<BTreeMap<(u32, Channel), TransportMode>>>,
     keyring: Arc<Keyring>,
+    /// Only one process runs at a time, as on SQLite.
+    is_exclusive: bool,
 }
 
 /// A running process.
@@ -111,12 +113,22 @@ impl LatestState for HandleState {
 impl Fleet {
     /// Starts processes with email, console and webhook providers on a new installation.
     pub(super) async fn new(world: Fixture, processes: &[u32]) -> Self {
+        Self::create(world, processes, false).await
+    }
+
+    /// The same with process 1 alone, as on SQLite.
+    pub(super) async fn exclusive(world: Fixture) -> Self {
+        Self::create(world, &[1], true).await
+    }
+
+    async fn create(world: Fixture, processes: &[u32], is_exclusive: bool) -> Self {
         let mut fleet = Self {
             fixture: world,
             processes: BTreeMap::new(),
             sent: Sent::default(),
             transport_modes: Arc::default(),
             keyring: Arc::new(Keyring::new([1; 32])),
+            is_exclusive,
         };
         for process in processes {
             fleet.start(*process, &[Channel::Email, Channel::Console, Channel::Webhook]).await;
@@ -163,7 +175,8 @@ impl Fleet {
         let (given, _) = self.fixture.process_env(process);
         let (of_incidents, of_notify) = (Wakeup::default(), Wakeup::default());
         let many = PeerSettings::default();
-        let settings = Settings { sharing: Sharing::Shared(many.clone()), ..Settings::default() };
+        let sharing = if self.is_exclusive { Sharing::Exclusive } else { Sharing::Shared(many.clone()) };
+        let settings = Settings { sharing, ..Settings::default() };
         let stage = Incidents::new(of_notify.clone());
         let mark = || Box::new(NoCrashMarker);
         let (incidents_loop, incidents) =
@@ -183,7 +196,9 @@ impl Fleet {
             incidents: Arc::new(move || Arc::clone(&state.borrow())),
             transports: channels.iter().map(transport).collect(),
         });
-        let stage = Notify::new(sender, of_incidents.clone(), 0).with_peers(many.stall_timeout * 2);
+        let stage = Notify::new(sender, of_incidents.clone(), 0);
+        let stage =
+            if self.is_exclusive { stage.sending_early() } else { stage.with_peers(many.stall_timeout * 2) };
         let (notify_loop, notify) =
             Loop::load(stage, given.clone(), settings, of_notify, mark()).await.unwrap();
         let parts = ingest::Deps {

@@ -6,6 +6,7 @@ mod bounds;
 mod counting_stage;
 mod crash;
 mod door;
+mod exclusive;
 mod fixture;
 mod fleet;
 mod poison;

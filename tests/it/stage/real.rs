@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::ids::Ids as _;
-use pd_domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
+use pd_domain::command::{Actor, Bootstrap, Command, NewIntegration, NewUser, Operation};
 use pd_domain::id::IdKey;
 use pd_domain::incidents::input::Input;
 use pd_domain::service::RoutingKey;
 use pd_domain::user::Role;
-use pd_kit::memory::journal::{NoFaults, SeededFaults};
+use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind, SeededFaults};
 use pd_pipeline::door::{self, DoorRegistration, Head};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::keyring::Keyring;
-use pd_pipeline::stage::{NoCrashMarker, WakeReason, Wakeup};
+use pd_pipeline::stage::{NoCrashMarker, Settings, WakeReason, Wakeup};
 use pd_store::journal::JournalName;
 use uuid::Uuid;
 
@@ -132,4 +132,72 @@ async fn every_event_counts_once_and_every_key_is_one_incident() {
         let done = tokio::spawn(crashes(seed)).await;
         assert!(done.is_ok(), "seed {seed}");
     }
+}
+
+/// Creates an installation with one routing key for a flood, and one for a quiet alert source.
+async fn create_two_keys(world: &Fixture, noisy: RoutingKey, quiet: RoutingKey) {
+    let running = run(world, 1).await;
+    running.handle.local.send(bootstrap(world, noisy)).await.unwrap();
+    world.wait_until("the account exists", || running.state().account.is_some()).await;
+    let (state, now) = (running.state(), world.clock.now());
+    let integration = NewIntegration {
+        name: "quiet".into(),
+        kind: "events_api_v2_inbound_integration".into(),
+        routing_key: quiet,
+        vendor: None,
+        setup: Default::default(),
+    };
+    let service = *state.services.keys().next().unwrap();
+    let command = Command {
+        id: world.ids.uuid(now),
+        actor: Actor { user: state.users.keys().next().copied(), token: None },
+        accepted_at: now,
+        idempotency_key: None,
+        operation: Operation::CreateIntegration { service, integration: Box::new(integration) },
+    };
+    running.handle.local.send(Input::Command(Box::new(command))).await.unwrap();
+    world.wait_until("the key exists", || running.state().routing_keys.contains_key(&quiet)).await;
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quiet_trigger_overtakes_a_flood_and_counts_once_after_a_crash() {
+    const BATCH: usize = 10;
+    const FLOOD: usize = 300;
+    let world = Fixture::new(1, NoFaults);
+    let (noisy, quiet) = (RoutingKey::from_random([7; 16]), RoutingKey::from_random([8; 16]));
+    create_two_keys(&world, noisy, quiet).await;
+    let (flooded_door, other_door) = (Uuid::from_u128(1), Uuid::from_u128(2));
+    open_door(&world, flooded_door).await;
+    open_door(&world, other_door).await;
+    let flood: Vec<_> = (0..FLOOD).map(|number| format!("flood {number}")).collect();
+    for keys in flood.chunks(25) {
+        trigger(&world, flooded_door, noisy, keys).await;
+    }
+    world.clock.sleep(Duration::from_secs(1)).await;
+    trigger(&world, flooded_door, quiet, &["quiet 1".to_owned()]).await;
+    trigger(&world, other_door, quiet, &["quiet 2".to_owned()]).await;
+
+    world.set_faults(|op: &Op| match op.kind {
+        OpKind::Append => Fault::Stall(Duration::from_secs(1)),
+        _ => Fault::None,
+    });
+    let settings = Settings { batch_max: BATCH, ..eager_settings() };
+    let stage = || Incidents::new(Wakeup::default());
+    let first =
+        world.run_stage(world.process_env(1).0, stage, settings, || Box::new(NoCrashMarker)).await.unwrap();
+    world.wait_until("the first batch is decided", || !first.state().incidents.is_empty()).await;
+    let opened: Vec<_> =
+        first.state().incidents.values().map(|incident| incident.alerts[0].dedup_key.to_string()).collect();
+    assert_eq!(opened[..BATCH], flood[..BATCH]);
+    assert_eq!(opened[BATCH..], ["quiet 1", "quiet 2"]);
+    first.kill().await;
+
+    world.set_faults(NoFaults);
+    let second = run(&world, 2).await;
+    world.wait_until("the flood is decided", || second.state().incidents.len() == FLOOD + 2).await;
+    world.clock.sleep(Duration::from_secs(5)).await;
+    assert!(second.state().incidents.values().all(|incident| incident.alerts[0].events == 1));
+    assert!(second.handle.replica.borrow().cursors.values().all(|cursor| cursor.ahead.is_empty()));
+    second.stop().await;
 }

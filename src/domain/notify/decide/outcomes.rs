@@ -73,16 +73,13 @@ impl Draft {
         self.outcome_unknown(&overdue, &reason, None);
     }
 
-    /// Lets other processes send a failed process's messages immediately, where the receiver deduplicates.
-    ///
-    /// Subscriptions wait until their claims expire. Their events are ordered, and a suspended process could still send
-    /// one after its successor.
+    /// Lets other processes send a failed process's messages immediately. It may only be suspended and still send them,
+    /// so this is limited to idempotent channels.
     pub(super) fn release_claims(&mut self, failed_process: Uuid) {
-        let can_release = |channel: Channel| channel.spec().deduplicates && channel != Channel::Subscription;
         let ids: Vec<_> = self
             .state
             .open_claims()
-            .filter(|claim| claim.process == failed_process && can_release(claim.channel))
+            .filter(|claim| claim.process == failed_process && claim.channel.is_idempotent())
             .map(|claim| claim.id)
             .collect();
         let reason = Arc::from("the server that was sending the notification stopped responding");

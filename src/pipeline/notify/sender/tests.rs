@@ -236,7 +236,7 @@ impl Bench {
         inputs.extend(self.offers());
         let decision = decide(&self.state, &inputs, self.clock.now());
         self.state = decision.state;
-        self.sender.claimed(&decision.facts, &self.state);
+        self.sender.send_claims(&decision.facts, &self.state, |_| true);
         self.facts.extend(decision.facts);
     }
 
@@ -369,7 +369,7 @@ async fn what_cannot_be_begun_by_its_deadline_is_not_sent() {
         at: bench.clock.now(),
     };
     bench.incidents.send_modify(|state| state.pages_total = 1);
-    bench.sender.claimed(&[claim], &bench.state);
+    bench.sender.send_claims(&[claim], &bench.state, |_| true);
     tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!(bench.counts(Channel::Webhook).postponed, 2);
     assert!(hook.seen.lock().unwrap().is_empty());

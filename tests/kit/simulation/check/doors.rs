@@ -117,11 +117,14 @@ impl DoorChecks {
             return found;
         }
         let door = door_id(log);
-        for seq in from.next.0..=to.next.0 {
+        if let Some(forgotten) = from.ahead.iter().find(|(seq, index)| !to.has_consumed(*seq, *index)) {
+            found.push(format!("the cursor into {log} forgets that {forgotten:?} was consumed"));
+        }
+        let last = to.ahead.last().map_or(to.next, |(seq, _)| *seq);
+        for seq in from.next.0..=last.0 {
             let Some(events) = book.entries.get(index(Seq(seq))) else { continue };
             for (at, event) in (0u32..).zip(events) {
-                let here = (Seq(seq), at);
-                if here < (from.next, from.skip) || here >= (to.next, to.skip) {
+                if from.has_consumed(Seq(seq), at) || !to.has_consumed(Seq(seq), at) {
                     continue;
                 }
                 if let (Some(marker), Some(door)) = (&event.marker, door) {

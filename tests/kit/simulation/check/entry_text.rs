@@ -31,6 +31,9 @@ fn cursors(cursors: &[(JournalName, Cursor)], dropped: &[JournalName]) -> String
         if cursor.skip > 0 {
             let _ = write!(text, "+{}", cursor.skip);
         }
+        if !cursor.ahead.is_empty() {
+            let _ = write!(text, " ahead {:?}", cursor.ahead);
+        }
         text.push(']');
     }
     for log in dropped {

@@ -206,6 +206,9 @@ impl Checker {
                 found.extend(self.notify.check_cursor(cursor));
                 continue;
             }
+            if !cursor.ahead.is_empty() && !self.incidents.state().has_format_7() {
+                found.push(format!("events of {log} overtake others before format 7"));
+            }
             let before = self.incidents.cursor(log);
             let written = self.doors.written(log, before.next);
             found.extend(self.doors.check_cursor(log, &before, cursor));

@@ -1,0 +1,100 @@
+//! Selects the events that overtake a backlog, so that a flood from some routing keys does not delay a critical trigger
+//! from another. Pure.
+//!
+//! The events of one routing key never overtake each other: all of its waiting events move ahead together.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_domain::service::RoutingKey;
+
+/// A routing key with more waiting events than this is part of the flood.
+const QUIET_EVENTS_MAX: usize = 32;
+
+/// Maximum number of consumed inputs beyond a cursor. Every entry repeats their positions until the cursor passes them.
+pub(super) const AHEAD_MAX: usize = 256;
+
+/// How long inputs stay in order after a panic or a crash. Only then can the stage isolate the input that caused it.
+pub(super) const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(300);
+
+/// What decides whether an input may overtake.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Priority {
+    pub routing_key: RoutingKey,
+    pub is_critical_trigger: bool,
+}
+
+#[derive(Default)]
+struct Waiting {
+    events: usize,
+    has_critical_trigger: bool,
+}
+
+/// Takes each source's waiting inputs, with the time and priority of those that are events. Returns the inputs that
+/// overtake, in the order in which to decide them, each as the index of its source and its index in that source.
+pub(super) fn select<Queue>(queues: impl Iterator<Item = Queue> + Clone) -> Vec<(usize, usize)>
+where
+    Queue: Iterator<Item = Option<(Timestamp, Priority)>>,
+{
+    let mut by_key: BTreeMap<RoutingKey, Waiting> = BTreeMap::new();
+    for (_, priority) in queues.clone().flatten().flatten() {
+        let waiting = by_key.entry(priority.routing_key).or_default();
+        waiting.events += 1;
+        waiting.has_critical_trigger |= priority.is_critical_trigger;
+    }
+    by_key.retain(|_, waiting| waiting.has_critical_trigger && waiting.events <= QUIET_EVENTS_MAX);
+    if by_key.is_empty() {
+        return Vec::new();
+    }
+
+    let mut selected = Vec::new();
+    for (source, queue) in queues.enumerate() {
+        // Within a source, the journal gives the order, even if the times disagree.
+        let mut latest = Timestamp::MIN;
+        for (position, event) in queue.enumerate() {
+            let Some((accepted_at, priority)) = event else { continue };
+            if by_key.contains_key(&priority.routing_key) {
+                latest = latest.max(accepted_at);
+                selected.push((latest, source, position));
+            }
+        }
+    }
+    selected.sort_unstable();
+    selected.into_iter().map(|(_, source, position)| (source, position)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// An event of this routing key, accepted at this millisecond.
+    fn event(key: u8, at: i64, is_critical_trigger: bool) -> Option<(Timestamp, Priority)> {
+        let routing_key = RoutingKey::from_random([key; 16]);
+        Some((Timestamp::from_millis(at), Priority { routing_key, is_critical_trigger }))
+    }
+
+    fn selected(queues: &[Vec<Option<(Timestamp, Priority)>>]) -> Vec<(usize, usize)> {
+        select(queues.iter().map(|queue| queue.iter().copied()))
+    }
+
+    #[test]
+    fn only_a_quiet_key_with_a_critical_trigger_overtakes() {
+        let mut queue = vec![event(1, 0, true); QUIET_EVENTS_MAX + 1];
+        queue.extend([event(2, 1, false), None, event(3, 2, true)]);
+        assert_eq!(selected(&[queue]), [(0, QUIET_EVENTS_MAX + 3)]);
+    }
+
+    #[test]
+    fn a_flood_counts_across_servers() {
+        let half = vec![event(1, 0, true); QUIET_EVENTS_MAX / 2 + 1];
+        assert_eq!(selected(&[half.clone(), half]), []);
+    }
+
+    #[test]
+    fn a_trigger_takes_the_other_events_of_its_key_along_in_order() {
+        let first_server = vec![event(1, 20, false), event(1, 15, true), event(2, 30, false)];
+        let second_server = vec![event(1, 10, false), event(1, 40, false)];
+        assert_eq!(selected(&[first_server, second_server]), [(1, 0), (0, 0), (0, 1), (1, 1)]);
+    }
+}
