@@ -22,9 +22,10 @@ use super::{Bound, PipelineProgress, SenderId, StageProgress};
 /// wait any more, which should be less than a minute.
 const DELAY_MAX: Duration = Duration::from_secs(15);
 
-/// How much normal traffic may wait, whatever the speed of the stages. It is the most that recently arrived without
-/// having to wait.
-const NORMAL_TRAFFIC_KEPT: Duration = Duration::from_secs(40);
+/// How long inputs may wait if they arrive at the normal rate: the highest recent rate at which none had to wait.
+const NORMAL_DELAY_MAX: Duration = Duration::from_secs(45);
+/// Traffic up to this many times the normal rate is no flood.
+const NORMAL_RATE_MARGIN: f64 = 1.25;
 
 /// A known sender may always have this many inputs waiting, unless there are more than [`QUIET_SENDERS_MAX`] senders.
 const QUIET_INPUTS: usize = 8;
@@ -183,12 +184,14 @@ impl Backlog {
         if !recent().any(|speed| speed.waited) {
             return self.unknown;
         }
-        let allowed_by = |speed: &Speed| {
-            let period = if speed.waited { DELAY_MAX } else { NORMAL_TRAFFIC_KEPT };
-            speed.per_second * period.as_secs_f64()
-        };
+        let best_rate = recent().map(|speed| speed.per_second).fold(0.0, f64::max);
+        let normal_rate =
+            recent().filter(|speed| !speed.waited).map(|speed| speed.per_second).fold(0.0, f64::max);
+        // What normal traffic would have brought since the oldest waiting input. A flood brings more, and gains nothing.
+        let delay = self.entries.front().map_or(Duration::ZERO, |oldest| now.saturating_sub(oldest.at));
+        let normal_traffic = normal_rate * NORMAL_RATE_MARGIN * delay.min(NORMAL_DELAY_MAX).as_secs_f64();
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "is bounded at once")]
-        let allowed = recent().map(allowed_by).fold(0.0, f64::max) as usize;
+        let allowed = normal_traffic.max(best_rate * DELAY_MAX.as_secs_f64()) as usize;
         allowed.clamp(INPUTS_MIN.min(self.unknown), INPUTS_MAX)
     }
 

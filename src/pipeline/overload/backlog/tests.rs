@@ -187,3 +187,12 @@ fn a_flood_of_quiet_senders_is_bounded() {
     }
     assert_eq!(backlog.inputs(), QUIET_SENDERS_MAX + 1);
 }
+
+#[test]
+fn a_flood_after_normal_traffic_gets_no_longer_backlog() {
+    let mut bench = Bench::new();
+    let traffic = |each| (1..=32).map(|sender| (sender, each)).collect::<Vec<_>>();
+    bench.run(60, &traffic(2), 90);
+    bench.run(30, &traffic(9), 90);
+    assert!(bench.delay(90) < 17.0, "{}", bench.delay(90));
+}
