@@ -41,7 +41,7 @@ impl<S: Stage> Loop<S> {
                 Ok(AppendResult::Taken(theirs)) => {
                     self.latency.note(took);
                     if self.is_verified() {
-                        self.apply(&theirs)?;
+                        self.apply(&theirs, self.env.clock.monotonic())?;
                     } else {
                         self.catch_up().await?;
                     }

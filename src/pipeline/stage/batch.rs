@@ -99,13 +99,13 @@ impl<S: Stage> Loop<S> {
         self.append(entry, body, state, (batch.positions.len(), own)).await
     }
 
-    /// Takes up to `limit` inputs in order, and a few that would otherwise wait for more than the next batch.
+    /// Takes up to `limit` inputs in order, and a few more that overtake the rest.
     fn take_batch(&mut self, limit: usize) -> Batch<S::Input> {
         let mut batch = self.sources.take(limit);
         // A single input stays alone, so that splitting a batch that fails comes to an end.
         let overtaking_max = limit / 2;
         if overtaking_max > 0
-            && self.sources.waiting() > limit
+            && self.sources.waiting() > 0
             && S::allows_overtaking(&self.replica.state)
             && self.env.clock.monotonic() >= self.in_order_until
         {

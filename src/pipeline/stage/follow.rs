@@ -55,7 +55,7 @@ impl<S: Stage> Loop<S> {
         match news {
             Ok(NewEntries::Entries(entries)) => {
                 for entry in &entries {
-                    moved |= self.apply(entry)?;
+                    moved |= self.apply(entry, self.followed_at)?;
                 }
                 if entries.is_empty() && !self.ownership.is_alone() {
                     self.status.send_modify(|status| status.followed_at = Some(asked_at));
@@ -81,17 +81,20 @@ impl<S: Stage> Loop<S> {
         Ok(next != self.replica.next)
     }
 
-    /// Applies a durable entry of another process. Returns whether it consumed anything.
-    pub(super) fn apply(&mut self, theirs: &Entry) -> Result<bool, Error> {
+    /// Applies a durable entry of another process, from a read that began at `read_at`. Returns whether it consumed
+    /// anything.
+    pub(super) fn apply(&mut self, theirs: &Entry, read_at: Duration) -> Result<bool, Error> {
         let timers = self.due_timers();
         let body = self.replica.apply(&self.journal, theirs)?;
         if let Sharing::Shared(many) = &self.settings.sharing
             && theirs.writer != self.env.process
         {
-            let now = self.env.clock.monotonic();
-            many.dead_peers.record_alive(theirs.writer, now);
+            // Reads hang for seconds when a datacenter fails. That must not make an old entry look like recent progress.
+            let age = self.env.clock.now().since(theirs.at);
+            let written_at = self.env.clock.monotonic().saturating_sub(age).max(read_at);
+            many.dead_peers.record_alive(theirs.writer, written_at);
             for duty in self.work_done(&body, timers, &self.replica.state) {
-                self.ownership.record_remote_work(duty, theirs.writer, now);
+                self.ownership.record_remote_work(duty, theirs.writer, written_at);
             }
         }
         self.record_history();
@@ -160,7 +163,11 @@ impl<S: Stage> Loop<S> {
                 return Ok(());
             }
             self.sources_checked_at = Some(now);
-            self.sources.check_for_work(&self.stage, |log| world.store(log)).await
+            let checked = self.sources.check_for_work(&self.stage, |log| world.store(log)).await;
+            if matches!(checked, Ok(None)) {
+                self.successful_checks = [self.successful_checks[1], now];
+            }
+            checked
         };
         match read {
             Ok(failure) => self.note_read(failure),
@@ -213,7 +220,11 @@ impl<S: Stage> Loop<S> {
         if self.sources.waiting() > 0 || !self.drained().is_empty() {
             // An input's age is by another process's clock, so trust it only as far back as the previous check.
             let age = self.sources.oldest().map_or(Duration::ZERO, |accepted_at| now.since(accepted_at));
-            all.push(DueWork { unnoticed_for: age.min(many.check_interval), ..due(WorkKind::Consuming, 0) });
+            let since_previous_check = self.env.clock.monotonic().saturating_sub(self.successful_checks[0]);
+            // Takeovers are decided as of `known_until`, which a slow check leaves behind.
+            let lag = self.env.clock.monotonic().saturating_sub(self.known_until);
+            let unnoticed_for = age.min(since_previous_check).saturating_sub(lag);
+            all.push(DueWork { unnoticed_for, ..due(WorkKind::Consuming, 0) });
         }
         all.extend(
             self.due_timers().map(|at| due(WorkKind::Timers, u128::from(at.as_millis().unsigned_abs()))),

@@ -54,14 +54,15 @@ where
         let mut latest = Timestamp::MIN;
         for (position, event) in queue.enumerate() {
             let Some((accepted_at, priority)) = event else { continue };
-            if by_key.contains_key(&priority.routing_key) {
+            if let Some(waiting) = by_key.get(&priority.routing_key) {
                 latest = latest.max(accepted_at);
-                selected.push((latest, source, position));
+                selected.push((waiting.events, latest, source, position));
             }
         }
     }
+    // The quietest keys go first: while the backlog is short, the keys of a flood qualify as well.
     selected.sort_unstable();
-    selected.into_iter().map(|(_, source, position)| (source, position)).collect()
+    selected.into_iter().map(|(_, _, source, position)| (source, position)).collect()
 }
 
 #[cfg(test)]
@@ -83,6 +84,12 @@ mod tests {
         let mut queue = vec![event(1, 0, true); QUIET_EVENTS_MAX + 1];
         queue.extend([event(2, 1, false), None, event(3, 2, true)]);
         assert_eq!(selected(&[queue]), [(0, QUIET_EVENTS_MAX + 3)]);
+    }
+
+    #[test]
+    fn the_quietest_key_goes_first() {
+        let queue = vec![event(1, 0, true), event(1, 1, true), event(2, 2, true)];
+        assert_eq!(selected(&[queue]), [(0, 2), (0, 0), (0, 1)]);
     }
 
     #[test]

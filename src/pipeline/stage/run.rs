@@ -70,6 +70,8 @@ pub struct Loop<S: Stage> {
     pub(super) known_until: Duration,
     /// When this process last checked for work that others should do.
     pub(super) sources_checked_at: Option<Duration>,
+    /// When the latest two successful checks began. Work that the latest one found has arrived since the earlier one.
+    pub(super) successful_checks: [Duration; 2],
     polled_at: Duration,
     checked_at: Duration,
     /// Whether the last failure was a read.
@@ -160,6 +162,7 @@ impl<S: Stage> Loop<S> {
             followed_at: Duration::ZERO,
             known_until: Duration::ZERO,
             sources_checked_at: None,
+            successful_checks: [world.clock.monotonic(); 2],
             polled_at: world.clock.monotonic(),
             read_failed: false,
             follow_failed: false,

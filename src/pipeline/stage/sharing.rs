@@ -90,7 +90,9 @@ impl DeadPeers {
     }
 
     pub(super) fn record_alive(&self, process: Uuid, now: Duration) {
-        self.know(process, |known| *known = PeerState { last_seen_at: Some(now), dead: false });
+        self.know(process, |known| {
+            *known = PeerState { last_seen_at: known.last_seen_at.max(Some(now)), dead: false }
+        });
     }
 
     pub(super) fn all(&self) -> BTreeSet<Uuid> {

@@ -445,3 +445,30 @@ async fn what_kind_of_operation_is_slow_does_not_matter() {
     two.stop().await;
     world.assert_each_once(names).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_read_that_hangs_when_the_worker_dies_does_not_delay_the_takeover() {
+    const HANG: Duration = Duration::from_millis(2_500);
+    for seed in 0..10 {
+        let world = Fixture::new(seed, NoFaults);
+        let mut all = run_three(&world).await;
+        let mut names = Vec::new();
+        feed_for(&world, &mut names, Duration::from_secs(10), Duration::from_millis(100)).await;
+        let working = worker(&all);
+        let frozen = FrozenProcesses::new(&world);
+        all.keys().filter(|process| **process != working).for_each(|process| frozen.freeze(*process, HANG));
+        let failed_at = world.clock.monotonic();
+        feed_for(&world, &mut names, Duration::from_millis(200), Duration::from_millis(100)).await;
+        all.remove(&working).unwrap().kill().await;
+        feed_for(&world, &mut names, Duration::from_millis(200), Duration::from_millis(100)).await;
+
+        world
+            .wait_until("it is counted", || all.values().any(|running| running.counted() == names.len()))
+            .await;
+        let took = world.clock.monotonic() - failed_at;
+        assert!(took < HANG + Duration::from_secs(1), "seed {seed}: {took:?}");
+        for running in all.into_values() {
+            running.stop().await;
+        }
+    }
+}

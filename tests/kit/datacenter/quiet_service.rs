@@ -51,6 +51,8 @@ pub(super) struct QuietResult {
     until_accepted: Vec<Duration>,
     until_incident: Vec<Duration>,
     until_page: Vec<Duration>,
+    /// How long after the first trigger the slowest one was sent.
+    slowest_sent_after: Duration,
 }
 
 impl QuietResult {
@@ -62,7 +64,12 @@ impl QuietResult {
             times.sort_unstable();
             times
         };
+        let slowest =
+            sent.iter().max_by_key(|trigger| webhooks.first.get(&trigger.key).map(|at| at.since(trigger.at)));
         Self {
+            slowest_sent_after: slowest
+                .zip(sent.first())
+                .map_or(Duration::ZERO, |(slowest, first)| slowest.at.since(first.at)),
             sent: sent.len(),
             rejected: sent.iter().filter(|trigger| !trigger.accepted()).count(),
             until_accepted: sorted(&|trigger| Some(trigger.took)),
@@ -96,6 +103,6 @@ impl fmt::Display for QuietResult {
             let [p50, p99] = [0.5, 0.99].map(|share| quantile(times, share).as_secs_f64());
             write!(f, ", {step} p50 {p50:.1} s and p99 {p99:.1} s")?;
         }
-        Ok(())
+        write!(f, ", the slowest was sent after {:.1} s", self.slowest_sent_after.as_secs_f64())
     }
 }

@@ -103,6 +103,10 @@ pub struct ReplayResult {
     due: usize,
     /// From the end of the overload until the return to normal; `None` if that never happened.
     recovered_after: Option<Duration>,
+    /// Since the overload began, although no server has failed.
+    takeovers: usize,
+    /// The longest time between two batches of the incidents stage, during the overload.
+    batch_gap_max: Duration,
     /// Only for [`Trouble::Overload`].
     quiet: Option<QuietResult>,
 }
@@ -365,6 +369,9 @@ impl<'a> Run<'a> {
         let pages = sorted(sent.iter().filter_map(page).collect());
         let (taken, refused): (Vec<_>, Vec<_>) = sent.iter().partition(|event| event.accepted());
         let times = |events: &[&Sent]| events.iter().map(|event| event.at).collect::<Vec<_>>();
+        let mut batches: Vec<_> =
+            told.decided.values().copied().filter(|at| (troubled..ended).contains(at)).collect();
+        batches.sort_unstable();
         ReplayResult {
             course: self.course,
             capacity,
@@ -379,6 +386,8 @@ impl<'a> Run<'a> {
             page_max: pages.last().copied().unwrap_or_default(),
             due,
             recovered_after: back,
+            takeovers: self.installation.takeovers_since(troubled).len(),
+            batch_gap_max: batches.windows(2).map(|two| two[1].since(two[0])).max().unwrap_or_default(),
             quiet: None,
         }
     }
@@ -442,6 +451,12 @@ impl fmt::Display for ReplayResult {
             self.page_p99.as_secs_f64(),
             self.page_max.as_secs_f64(),
             self.due,
+        )?;
+        write!(
+            f,
+            "; {} takeovers, at most {:.1} s between batches",
+            self.takeovers,
+            self.batch_gap_max.as_secs_f64()
         )?;
         self.quiet.iter().try_for_each(|quiet| write!(f, "; {quiet}"))
     }
