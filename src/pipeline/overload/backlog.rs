@@ -27,10 +27,11 @@ const NORMAL_DELAY_MAX: Duration = Duration::from_secs(45);
 /// Traffic up to this many times the normal rate is no flood.
 const NORMAL_RATE_MARGIN: f64 = 1.25;
 
-/// A known sender may always have this many inputs waiting, unless there are more than [`QUIET_SENDERS_MAX`] senders.
+/// A known sender may have this many inputs waiting, even beyond the limit.
 const QUIET_INPUTS: usize = 8;
-/// A flood can be spread over many routing keys, so that each of them looks quiet.
-const QUIET_SENDERS_MAX: usize = 512;
+/// A flood can be spread over many routing keys, so that each of them looks quiet. Together, they may take the initial
+/// limit divided by this.
+const QUIET_RESERVE_DIVISOR: usize = 4;
 
 /// An input that waits for longer had to wait; below that, it is the usual latency.
 const WAITED: Duration = Duration::from_secs(2);
@@ -68,6 +69,7 @@ pub struct Backlog {
     senders: VecDeque<Option<SenderId>>,
     quota: SenderQuota,
     moved_at: Duration,
+    rejected_at: Option<Duration>,
     window: Option<Window>,
     /// In order of measurement.
     speeds: VecDeque<Speed>,
@@ -118,6 +120,7 @@ impl Backlog {
             senders: VecDeque::new(),
             quota: SenderQuota::default(),
             moved_at: Duration::ZERO,
+            rejected_at: None,
             window: None,
             speeds: VecDeque::new(),
         }
@@ -171,28 +174,38 @@ impl Backlog {
         self.forget_if_stalled(now);
         let is_quiet = sender != SenderId::Unknown
             && self.quota.inputs_of(sender) < QUIET_INPUTS
-            && self.quota.senders() <= QUIET_SENDERS_MAX;
+            && self.quota.senders() * QUIET_INPUTS < self.unknown / QUIET_RESERVE_DIVISOR;
         if is_quiet {
             return Ok(());
         }
-        self.quota.check(self.bound(now), Some(sender), 0)
+        self.quota.check(self.bound(now), Some(sender), 0).inspect_err(|_| self.rejected_at = Some(now))
     }
 
     /// The present limit.
     pub fn max(&self, now: Duration) -> usize {
-        let recent = || self.speeds.iter().filter(|speed| now.saturating_sub(speed.at) < MEMORY);
-        if !recent().any(|speed| speed.waited) {
+        if !self.recent_speeds(now).any(|speed| speed.waited) {
             return self.unknown;
         }
-        let best_rate = recent().map(|speed| speed.per_second).fold(0.0, f64::max);
-        let normal_rate =
-            recent().filter(|speed| !speed.waited).map(|speed| speed.per_second).fold(0.0, f64::max);
-        // What normal traffic would have brought since the oldest waiting input. A flood brings more, and gains nothing.
-        let delay = self.entries.front().map_or(Duration::ZERO, |oldest| now.saturating_sub(oldest.at));
-        let normal_traffic = normal_rate * NORMAL_RATE_MARGIN * delay.min(NORMAL_DELAY_MAX).as_secs_f64();
+        let best_rate = self.recent_speeds(now).map(|speed| speed.per_second).fold(0.0, f64::max);
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "is bounded at once")]
-        let allowed = normal_traffic.max(best_rate * DELAY_MAX.as_secs_f64()) as usize;
+        let allowed = self.normal_traffic(now).max(best_rate * DELAY_MAX.as_secs_f64()) as usize;
         allowed.clamp(INPUTS_MIN.min(self.unknown), INPUTS_MAX)
+    }
+
+    /// What normal traffic would have brought since the oldest waiting input arrived. A flood brings more, so it is
+    /// rejected at the usual limit, and from then on this is 0.
+    fn normal_traffic(&self, now: Duration) -> f64 {
+        if self.rejected_at.is_some_and(|at| now.saturating_sub(at) < MEMORY) {
+            return 0.0;
+        }
+        let without_waiting = self.recent_speeds(now).filter(|speed| !speed.waited);
+        let normal_rate = without_waiting.map(|speed| speed.per_second).fold(0.0, f64::max);
+        let delay = self.entries.front().map_or(Duration::ZERO, |oldest| now.saturating_sub(oldest.at));
+        normal_rate * NORMAL_RATE_MARGIN * delay.min(NORMAL_DELAY_MAX).as_secs_f64()
+    }
+
+    fn recent_speeds(&self, now: Duration) -> impl Iterator<Item = &Speed> {
+        self.speeds.iter().filter(move |speed| now.saturating_sub(speed.at) < MEMORY)
     }
 
     /// Inputs that wait and count.

@@ -176,16 +176,19 @@ fn a_quiet_sender_is_accepted_when_the_limit_drops_below_the_backlog() {
 
 #[test]
 fn a_flood_of_quiet_senders_is_bounded() {
-    let mut backlog = Backlog::new(10);
+    let mut backlog = Backlog::new(1024);
     let mut accepted = 0;
     for number in 0..10_000_u128 {
         let sender = SenderId::Known(RoutingKey::from_random(number.to_le_bytes()));
-        if backlog.check(Duration::ZERO, sender).is_ok() {
+        for _ in 0..QUIET_INPUTS {
+            if backlog.check(Duration::ZERO, sender).is_err() {
+                break;
+            }
             backlog.stored(Duration::ZERO, accepted, std::iter::once(Some(sender)));
             accepted += 1;
         }
     }
-    assert_eq!(backlog.inputs(), QUIET_SENDERS_MAX + 1);
+    assert!((1000..=1024).contains(&backlog.inputs()), "{}", backlog.inputs());
 }
 
 #[test]
