@@ -15,6 +15,9 @@ use super::{Body, Error, Loop, Sharing, Stage, WakeReason, WorkKind};
 /// Minimum pause between two reads for waiting requests. It caps the reads that clients can cause at 200 per second.
 const READER_INTERVAL: Duration = Duration::from_millis(5);
 
+/// An append takes about as long as this many reads: it is a conditional write, and may need a check first.
+const READS_PER_APPEND: u32 = 4;
+
 impl<S: Stage> Loop<S> {
     /// Applies what others have appended, once per poll interval, whatever the load.
     pub(super) async fn follow(&mut self, rung: WakeReasons) -> Result<(), Error> {
@@ -47,6 +50,7 @@ impl<S: Stage> Loop<S> {
         let next = self.replica.next;
         let mut moved = false;
         let news = self.read_verified(verify).await;
+        self.read_latency.note(self.env.clock.monotonic().saturating_sub(self.followed_at));
         let is_complete = news.as_ref().is_ok_and(NewEntries::is_complete);
         self.follow_failed = news.is_err();
         if news.is_ok() {
@@ -89,9 +93,7 @@ impl<S: Stage> Loop<S> {
         if let Sharing::Shared(many) = &self.settings.sharing
             && theirs.writer != self.env.process
         {
-            // Reads hang for seconds when a datacenter fails. That must not make an old entry look like recent progress.
-            let age = self.env.clock.now().since(theirs.at);
-            let written_at = self.env.clock.monotonic().saturating_sub(age).max(read_at);
+            let written_at = self.estimate_write_time(theirs, read_at);
             many.dead_peers.record_alive(theirs.writer, written_at);
             for duty in self.work_done(&body, timers, &self.replica.state) {
                 self.ownership.record_remote_work(duty, theirs.writer, written_at);
@@ -99,6 +101,15 @@ impl<S: Stage> Loop<S> {
         }
         self.record_history();
         Ok(!body.cursors.is_empty())
+    }
+
+    /// When another process's entry was probably written, in monotonic time. A read can hang for seconds when a datacenter
+    /// fails, and that must not make an old entry look like recent progress. But if all reads are slow, so was the append.
+    fn estimate_write_time(&self, entry: &Entry, read_at: Duration) -> Duration {
+        let now = self.env.clock.monotonic();
+        let decided_at = now.saturating_sub(self.env.clock.now().since(entry.at));
+        let append_time = self.read_latency.percentile(50) * READS_PER_APPEND;
+        (decided_at.max(read_at) + append_time).min(now)
     }
 
     /// Records which work a local entry did; `state` is the state after it.

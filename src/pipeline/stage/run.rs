@@ -62,6 +62,8 @@ pub struct Loop<S: Stage> {
     pub(super) known_dead_peers: BTreeSet<Uuid>,
     /// Durations of the latest appends.
     pub(super) latency: LatencyWindow<128>,
+    /// Durations of the latest reads of the own journal.
+    pub(super) read_latency: LatencyWindow<16>,
     /// When the journal was last checked against this replica.
     pub(super) verified_at: Duration,
     /// When the own journal was last read for entries of others.
@@ -158,6 +160,7 @@ impl<S: Stage> Loop<S> {
             ownership: standing,
             known_dead_peers: BTreeSet::new(),
             latency: LatencyWindow::default(),
+            read_latency: LatencyWindow::default(),
             verified_at: Duration::ZERO,
             followed_at: Duration::ZERO,
             known_until: Duration::ZERO,

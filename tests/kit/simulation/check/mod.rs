@@ -212,7 +212,9 @@ impl Checker {
             let before = self.incidents.cursor(log);
             let written = self.doors.written(log, before.next);
             found.extend(self.doors.check_cursor(log, &before, cursor));
-            if let Some(written) = written.filter(|_| log.as_str().ends_with("/events")) {
+            // An event that overtakes changes the cursor, but the oldest event keeps waiting.
+            let has_advanced = (cursor.next, cursor.skip) > (before.next, before.skip);
+            if let Some(written) = written.filter(|_| has_advanced && log.as_str().ends_with("/events")) {
                 found.extend(self.check_event_wait(log, written, cursor));
             }
         }
