@@ -13,7 +13,10 @@ use serde_json::Value;
 use super::{TIMEOUT, configuration, open_incident, triggered};
 
 fn prepare(node: &str, url: &str) -> Rig {
-    let config = format!("node = {node:?}\n{}[deliver.webhook]\nallow = '127.0.0.1'\n", configuration(url));
+    let config = format!(
+        "node = {node:?}\n{}[deliver.webhook]\nallow = '127.0.0.1'\ntimeout = '30s'\n",
+        configuration(url)
+    );
     let mut rig = Rig::prepare(&config);
     rig.add_arguments(&["--init"]);
     rig
@@ -182,12 +185,14 @@ fn a_page_delayed_by_a_killed_server_is_attributed_to_the_failover() {
     let mut second = prepare("two", &url);
     join(&mut second, &first);
 
-    // The first server is killed while it is sending, so the second has to wait for its claim to expire.
+    // The first server is killed while it is sending. A takeover alone is quick enough for the SLO, so part of the
+    // SLO's five seconds must have passed by then.
     pager.reply_with(http::Reply::Hang);
     let sent = pager.requests().len();
     open_incident(&first, "delayed");
     pager.wait_for(sent + 1, TIMEOUT);
     pager.reply_with(http::Reply::Normal);
+    std::thread::sleep(std::time::Duration::from_secs(4));
     first.kill9();
     second.wait_until("the report names the failover", TIMEOUT, || {
         let misses = report(&second)["misses"].take();
