@@ -16,6 +16,8 @@ pub(super) const CHECKER: ProcessId = 1000;
 
 /// More appends to one slot between two checks mean that the process retries without backoff.
 const APPENDS_PER_SLOT_MAX: u32 = 50;
+/// The same for reads, which polling and waiting requests repeat as well.
+const READS_PER_SLOT_MAX: u32 = 250;
 
 /// Of 1,000 operations of one machine on one store, how many fail in each way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -47,6 +49,8 @@ struct Inner {
     awaited_append: Option<(usize, Gate)>,
     /// Append attempts since the last check.
     appends: BTreeMap<(ProcessId, JournalName, Seq), u32>,
+    /// The same for reads.
+    reads: BTreeMap<(ProcessId, JournalName, Seq), u32>,
 }
 
 /// What is impossible with an unavailable journal.
@@ -67,6 +71,7 @@ impl StoreFaults {
             unavailable: false,
             awaited_append: None,
             appends: BTreeMap::new(),
+            reads: BTreeMap::new(),
         })))
     }
 
@@ -103,12 +108,14 @@ impl StoreFaults {
         self.lock().awaited_append.is_some()
     }
 
-    /// Reports the processes that retried an append in a busy loop since the previous call.
+    /// Reports the processes that retried an append or a read in a busy loop since the previous call.
     pub(super) fn take_busy_loops(&self) -> Vec<String> {
         let appends = std::mem::take(&mut self.lock().appends);
+        let reads = std::mem::take(&mut self.lock().reads);
         appends
             .into_iter()
             .filter(|(_, attempts)| *attempts > APPENDS_PER_SLOT_MAX)
+            .chain(reads.into_iter().filter(|(_, attempts)| *attempts > READS_PER_SLOT_MAX))
             .map(|((machine, journal, slot), attempts)| {
                 let machine = machine_name(machine as usize);
                 format!("{machine} tried slot {slot} of {journal} {attempts} times without backoff")
@@ -133,6 +140,12 @@ impl Inner {
             && let Some(journal) = &op.journal
         {
             *self.appends.entry((op.process, journal.clone(), op.at)).or_default() += 1;
+        }
+        if op.kind == OpKind::Read
+            && op.process != CHECKER
+            && let Some(journal) = &op.journal
+        {
+            *self.reads.entry((op.process, journal.clone(), op.at)).or_default() += 1;
         }
         let is_it = |(machine, _): &mut (usize, Gate)| {
             op.kind == OpKind::Append && u32::try_from(*machine).ok() == Some(op.process)
