@@ -131,7 +131,7 @@ mutants! {
     OutagePagesForgotten,
     /// Outage pages are sent without a pause between them.
     OutagePagesUncapped,
-    /// An event that overtook the backlog is decided again when a process reads its entry anew.
+    /// An event that overtook the backlog is decided again when a process rereads its entry.
     OvertakingForgotten,
     /// Truncated slots are not sealed: an append there is reported as successful.
     NoSealOnTruncation,

@@ -193,7 +193,7 @@ impl Backlog {
     }
 
     /// What normal traffic would have brought since the oldest waiting input arrived. A flood brings more, so it is
-    /// rejected at the usual limit, and from then on this is 0.
+    /// rejected at the usual limit, and for a minute after a rejection this is 0.
     fn normal_traffic(&self, now: Duration) -> f64 {
         if self.rejected_at.is_some_and(|at| now.saturating_sub(at) < MEMORY) {
             return 0.0;

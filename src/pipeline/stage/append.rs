@@ -30,6 +30,15 @@ impl<S: Stage> Loop<S> {
             }
             match answer {
                 Ok(AppendResult::Appended) => {
+                    tracing::trace!(
+                        stage = %self.journal,
+                        inputs = inputs + own,
+                        bytes = entry.body.len(),
+                        waiting = self.sources.waiting(),
+                        append_ms = took.as_millis(),
+                        total_ms = self.env.clock.now().since(entry.at).as_millis(),
+                        "batch appended"
+                    );
                     self.latency.note(took);
                     self.publish(&entry, body, state, (inputs, own));
                     return Ok(BatchResult::Progress);

@@ -59,16 +59,24 @@ impl<S: Stage> Loop<S> {
                 if self.ownership.is_alone() { Lanes::All } else { Lanes::of(&self.ownership.owned()) };
             batch.inputs.extend(self.stage.extra_inputs(&self.replica.state, &lanes));
         }
-        let Some((facts, state)) = self.decide(&batch, own, now) else { return Ok(BatchResult::Progress) };
+        let (facts, state) = match self.decide(&batch, now) {
+            Ok(decided) => decided,
+            Err(reason) => {
+                self.split_or_quarantine(batch, own, &reason);
+                return Ok(BatchResult::Progress);
+            }
+        };
         self.not_before =
             facts.is_empty().then(|| self.env.clock.monotonic() + FRUITLESS_PAUSE).filter(|_| due);
-        self.pending_cursors.record(&batch.cursors);
+        let mut pending_cursors = self.pending_cursors.clone();
+        pending_cursors.record(&batch.cursors);
         let (cursors, dropped) = if consumes {
-            (self.pending_cursors.for_entry(!facts.is_empty()), self.sources.dropped(&self.replica.cursors))
+            (pending_cursors.for_entry(!facts.is_empty()), self.sources.dropped(&self.replica.cursors))
         } else {
             ((!facts.is_empty()).then(Vec::new), Vec::new())
         };
         let Some(cursors) = cursors else {
+            self.confirm(&batch, pending_cursors);
             self.finish_local_inputs(own);
             return Ok(BatchResult::Nothing);
         };
@@ -79,9 +87,10 @@ impl<S: Stage> Loop<S> {
                 "the entry would be {} bytes, which exceeds the limit of {ENTRY_BYTES_MAX}",
                 bytes.len()
             );
-            self.split_or_quarantine(&batch, own, &Arc::from(reason));
+            self.split_or_quarantine(batch, own, &Arc::from(reason));
             return Ok(BatchResult::Progress);
         }
+        self.confirm(&batch, pending_cursors);
         let entry = self.entry(now, bytes);
         self.stage.before_append(&body.facts, &state);
         if mutants::is(Mutant::SendBeforeClaim) {
@@ -101,31 +110,32 @@ impl<S: Stage> Loop<S> {
 
     /// Takes up to `limit` inputs in order, and a few more that overtake the rest.
     fn take_batch(&mut self, limit: usize) -> Batch<S::Input> {
-        let mut batch = self.sources.take(limit);
+        let now = self.env.clock.monotonic();
+        let may_overtake = S::allows_overtaking(&self.replica.state)
+            && now >= self.in_order_until
+            && self.sources.has_more_than(self.batch_throttle.limit(limit, now));
         // A single input stays alone, so that splitting a batch that fails comes to an end.
-        let overtaking_max = limit / 2;
-        if overtaking_max > 0
-            && self.sources.waiting() > 0
-            && S::allows_overtaking(&self.replica.state)
-            && self.env.clock.monotonic() >= self.in_order_until
-        {
-            self.sources.take_overtaking(&mut batch, overtaking_max);
-        }
+        let mut batch = self.sources.take_overtaking(if may_overtake { limit / 2 } else { 0 });
+        self.batch_throttle.observe(batch.overtaking_candidates, now);
+        self.sources.take_in_order(&mut batch, self.batch_throttle.limit(limit, now));
         batch
+    }
+
+    fn confirm(&mut self, batch: &Batch<S::Input>, pending_cursors: PendingCursors) {
+        self.sources.confirm(batch);
+        self.pending_cursors = pending_cursors;
     }
 
     fn entry(&self, now: Timestamp, body: Bytes) -> Entry {
         Entry { id: self.env.ids.uuid(now), writer: self.env.process, at: now, format: FORMAT, body }
     }
 
-    /// Runs the rules and catches panics. `None` if they failed: the batch is tried again, smaller or without the input
-    /// that made them fail.
+    /// Runs the rules. The error describes their panic.
     fn decide(
         &mut self,
         batch: &Batch<S::Input>,
-        own: usize,
         now: Timestamp,
-    ) -> Option<(Vec<S::Fact>, S::State)> {
+    ) -> Result<(Vec<S::Fact>, S::State), Arc<str>> {
         let alone = batch.positions.len() == 1 && self.poison.is_suspected(&batch.positions[0]);
         self.crash_marker.begin(&last_positions(batch.positions_in_order()), alone);
         self.settings.watchdog.begin(self.env.clock.monotonic());
@@ -133,30 +143,32 @@ impl<S: Stage> Loop<S> {
         let decided = catch_unwind(AssertUnwindSafe(|| S::decide(state, &batch.inputs, now)));
         self.settings.watchdog.end();
         self.crash_marker.end();
-        match decided {
-            Ok(decided) => Some(decided),
-            Err(panic) => {
-                let reason: Arc<str> = Arc::from(format!("processing panicked: {}", panic_text(&*panic)));
-                tracing::error!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "cannot process a batch");
-                self.in_order_until = self.env.clock.monotonic() + PAUSE_AFTER_FAILURE;
-                self.split_or_quarantine(batch, own, &reason);
-                None
-            }
-        }
+        decided.map_err(|panic| {
+            let reason: Arc<str> = Arc::from(format!("processing panicked: {}", panic_text(&*panic)));
+            tracing::error!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "cannot process a batch");
+            self.in_order_until = self.env.clock.monotonic() + PAUSE_AFTER_FAILURE;
+            reason
+        })
     }
 
     /// Has the batch tried again in smaller pieces, or gives it up if it is a single input.
-    fn split_or_quarantine(&mut self, batch: &Batch<S::Input>, own: usize, reason: &Arc<str>) {
-        self.pending_cursors = PendingCursors::default();
-        self.sources.rewind(&self.replica.cursors);
+    fn split_or_quarantine(&mut self, batch: Batch<S::Input>, own: usize, reason: &Arc<str>) {
+        tracing::debug!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "batch discarded");
         if !batch.positions.is_empty() {
             // There is work here, although it leads to no entry as it is.
             self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
         }
         match (batch.positions.len(), own) {
-            (0 | 1, 0) | (0, 1) => self.quarantine(batch, own, reason),
+            (0 | 1, 0) | (0, 1) => self.quarantine(&batch, own, reason),
             (1.., 1..) => self.batch_inputs = BatchInputs::JournalsFirst,
             (size, 0) | (0, size) => self.limit = ((size - batch.overtaking) / 2).max(1),
+        }
+        if self.poison.has_suspects() {
+            // The batch may hold a substitute for a quarantined input, so read the original again.
+            self.pending_cursors = PendingCursors::default();
+            self.sources.rewind(&self.replica.cursors);
+        } else {
+            self.sources.put_back(batch);
         }
     }
 

@@ -16,6 +16,8 @@ use super::Error;
 /// Format of the entries that this release writes. JSON: `{"cursors":[…],"facts":[…]}`.
 pub const FORMAT: u16 = 1;
 
+const TYPICAL_FACT_BYTES: usize = 256;
+
 /// How far a source has been consumed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Cursor {
@@ -62,7 +64,9 @@ pub struct Body<F> {
 
 impl<F: Serialize> Body<F> {
     pub fn encode(&self) -> Bytes {
-        Bytes::from(serde_json::to_vec(self).expect("facts have string keys and no failing serialisers"))
+        let mut bytes = Vec::with_capacity((self.facts.len() + 1) * TYPICAL_FACT_BYTES);
+        serde_json::to_writer(&mut bytes, self).expect("facts have string keys and no failing serializers");
+        Bytes::from(bytes)
     }
 }
 

@@ -229,13 +229,7 @@ impl<S: Stage> Loop<S> {
         let due = |kind, head| DueWork { kind, head, last_choice: false, unnoticed_for: Duration::ZERO };
         let mut all = Vec::new();
         if self.sources.waiting() > 0 || !self.drained().is_empty() {
-            // An input's age is by another process's clock, so trust it only as far back as the previous check.
-            let age = self.sources.oldest().map_or(Duration::ZERO, |accepted_at| now.since(accepted_at));
-            let since_previous_check = self.env.clock.monotonic().saturating_sub(self.successful_checks[0]);
-            // Takeovers are decided as of `known_until`, which a slow check leaves behind.
-            let lag = self.env.clock.monotonic().saturating_sub(self.known_until);
-            let unnoticed_for = age.min(since_previous_check).saturating_sub(lag);
-            all.push(DueWork { unnoticed_for, ..due(WorkKind::Consuming, 0) });
+            all.push(DueWork { unnoticed_for: self.inputs_unnoticed_for(), ..due(WorkKind::Consuming, 0) });
         }
         all.extend(
             self.due_timers().map(|at| due(WorkKind::Timers, u128::from(at.as_millis().unsigned_abs()))),
@@ -261,6 +255,17 @@ impl<S: Stage> Loop<S> {
                 tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from an unresponsive process");
             }
         }
+    }
+
+    /// How long the oldest input had been waiting before this process saw it.
+    fn inputs_unnoticed_for(&self) -> Duration {
+        let (now, monotonic) = (self.env.clock.now(), self.env.clock.monotonic());
+        // An input's age is by another process's clock, so trust it only as far back as the previous check.
+        let age = self.sources.oldest().map_or(Duration::ZERO, |accepted_at| now.since(accepted_at));
+        let since_previous_check = monotonic.saturating_sub(self.successful_checks[0]);
+        // Takeovers are decided as of `known_until`, which a slow check leaves behind.
+        let lag = monotonic.saturating_sub(self.known_until);
+        age.min(since_previous_check).saturating_sub(lag)
     }
 
     /// Releases work that was taken over and led to nothing: it needed nobody.

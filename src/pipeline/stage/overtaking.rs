@@ -18,6 +18,31 @@ pub(super) const AHEAD_MAX: usize = 256;
 /// How long inputs stay in order after a panic or a crash. Only then can the stage isolate the input that caused it.
 pub(super) const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(300);
 
+const THROTTLED_BATCH_MAX: usize = 512;
+const THROTTLE_FOR: Duration = Duration::from_secs(10);
+/// With more candidates for overtaking, the backlog comes from a slow store rather than a flood.
+const THROTTLE_CANDIDATES_MAX: usize = 64;
+
+/// Keeps batches small while quiet keys overtake a flood. Otherwise their pages wait behind the flood's in the send
+/// queue, where nothing overtakes. It is off at other times, because a slow store needs large batches to keep up.
+#[derive(Default)]
+pub(super) struct BatchThrottle {
+    /// In monotonic time.
+    until: Duration,
+}
+
+impl BatchThrottle {
+    pub(super) fn observe(&mut self, candidates: usize, now: Duration) {
+        if (1..=THROTTLE_CANDIDATES_MAX).contains(&candidates) {
+            self.until = now + THROTTLE_FOR;
+        }
+    }
+
+    pub(super) fn limit(&self, limit: usize, now: Duration) -> usize {
+        if now < self.until { limit.min(THROTTLED_BATCH_MAX) } else { limit }
+    }
+}
+
 /// What decides whether an input may overtake.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Priority {
@@ -84,6 +109,19 @@ mod tests {
         let mut queue = vec![event(1, 0, true); QUIET_EVENTS_MAX + 1];
         queue.extend([event(2, 1, false), None, event(3, 2, true)]);
         assert_eq!(selected(&[queue]), [(0, QUIET_EVENTS_MAX + 3)]);
+    }
+
+    #[test]
+    fn batches_are_small_only_after_a_few_events_have_overtaken() {
+        let now = Duration::from_secs(100);
+        for (candidates, seconds_later, expected) in
+            [(0, 0, 4096), (1, 0, 512), (64, 9, 512), (1, 10, 4096), (65, 0, 4096)]
+        {
+            let mut throttle = BatchThrottle::default();
+            throttle.observe(candidates, now);
+            let limit = throttle.limit(4096, now + Duration::from_secs(seconds_later));
+            assert_eq!(limit, expected, "{candidates} candidates, {seconds_later} s later");
+        }
     }
 
     #[test]

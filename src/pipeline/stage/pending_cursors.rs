@@ -7,7 +7,7 @@ use super::{Cursor, WakeReason};
 /// Cursors are recorded with the next fact, or after this many batches without one.
 const BATCHES_MAX: u32 = 256;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct PendingCursors {
     cursors: Vec<(JournalName, Cursor)>,
     /// Number of batches that moved them.

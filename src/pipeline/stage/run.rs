@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::batch::BatchResult;
 use super::load::StartBlocker;
-use super::overtaking::PAUSE_AFTER_FAILURE;
+use super::overtaking::{BatchThrottle, PAUSE_AFTER_FAILURE};
 use super::ownership::Ownership;
 use super::pending_cursors::PendingCursors;
 use super::poison_tracker::PoisonTracker;
@@ -49,6 +49,7 @@ pub struct Loop<S: Stage> {
     pub(super) poison: PoisonTracker,
     /// No input overtakes the backlog before this monotonic time.
     pub(super) in_order_until: Duration,
+    pub(super) batch_throttle: BatchThrottle,
     pub(super) pending_cursors: PendingCursors,
     /// Timers that led to no fact are not decided again before this.
     pub(super) not_before: Option<Duration>,
@@ -153,6 +154,7 @@ impl<S: Stage> Loop<S> {
         let this = Self {
             limit: settings.batch_max.min(1024),
             in_order_until,
+            batch_throttle: BatchThrottle::default(),
             checked_at: world.clock.monotonic(),
             appended_at: None,
             loading: false,

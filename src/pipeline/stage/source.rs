@@ -1,6 +1,6 @@
 //! What a stage has read from its sources and not decided yet.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -51,30 +51,40 @@ pub(super) struct Sources<S: Stage> {
     sources: Vec<Source<S::Input>>,
 }
 
-/// Inputs in the order in which they are decided.
+/// Inputs in the order in which they are decided. Their places stay in the sources until the batch is
+/// [confirmed](Sources::confirm) or [put back](Sources::put_back).
 pub(super) struct Batch<I> {
+    /// Those of the sources, and then any that the loop adds.
     pub(super) inputs: Vec<I>,
     pub(super) positions: Vec<InputPosition>,
-    /// How many of the last positions are ahead of the backlog.
+    /// How many of the first positions are ahead of the backlog.
     pub(super) overtaking: usize,
-    /// The cursors once all of it is consumed.
+    /// The cursors that move, once all of it is consumed.
     pub(super) cursors: Vec<(JournalName, Cursor)>,
+    /// How many inputs qualified for overtaking, including those for which there was no room.
+    pub(super) overtaking_candidates: usize,
+    /// For each source, the inputs beyond its cursor that this batch or an earlier one has taken.
+    gaps: Vec<BTreeSet<(Seq, u32)>>,
+    /// For each source, how many waiting items its cursor passes.
+    passed: Vec<usize>,
 }
 
 impl<I> Batch<I> {
     /// The positions of the inputs that were next in their sources.
     pub(super) fn positions_in_order(&self) -> &[InputPosition] {
-        &self.positions[..self.positions.len() - self.overtaking]
+        &self.positions[self.overtaking..]
     }
 
-    fn push(&mut self, input: I, journal: &JournalName, seq: Seq, index: u32) {
+    /// Moves the input of a waiting item into the batch, if it has one.
+    fn take_from(&mut self, source: &mut Source<I>, item: usize) {
+        let item = &mut source.waiting[item];
+        let Some(input) = item.input.take() else { return };
         self.inputs.push(input);
-        self.positions.push(InputPosition { journal: journal.clone(), seq, index });
-    }
-
-    fn set_cursor(&mut self, source: &Source<I>) {
-        self.cursors.retain(|(journal, _)| *journal != source.journal);
-        self.cursors.push((source.journal.clone(), source.cursor.clone()));
+        self.positions.push(InputPosition {
+            journal: source.journal.clone(),
+            seq: item.seq,
+            index: item.index,
+        });
     }
 }
 
@@ -190,53 +200,81 @@ impl<S: Stage> Sources<S> {
         }
     }
 
-    /// Takes at most `max` inputs: those with priority, then the others in order of acceptance. The order within a
-    /// source is kept.
-    pub(super) fn take(&mut self, max: usize) -> Batch<S::Input> {
-        let mut batch =
-            Batch { inputs: Vec::new(), positions: Vec::new(), overtaking: 0, cursors: Vec::new() };
-        let mut moved: Vec<Option<Cursor>> = vec![None; self.sources.len()];
-        while batch.inputs.len() < max {
-            let head = |source: &Source<S::Input>| {
-                source.waiting.front().map(|item| (!source.goes_first, item.accepted_at))
-            };
-            let first = (0..self.sources.len())
-                .filter_map(|at| head(&self.sources[at]).map(|order| (order, at)))
-                .min();
-            let Some((_, at)) = first else { break };
-            let source = &mut self.sources[at];
-            let Some(item) = source.waiting.pop_front() else { break };
-            moved[at] = Some(item.after);
-            if let Some(input) = item.input {
-                batch.push(input, &source.journal, item.seq, item.index);
-            }
-        }
-        for (source, cursor) in self.sources.iter_mut().zip(moved) {
-            let Some(cursor) = cursor else { continue };
-            let ahead = source.cursor.ahead.split_off(&(cursor.next, cursor.skip));
-            source.cursor = Cursor { ahead, ..cursor };
-            batch.set_cursor(source);
-        }
-        batch
+    /// Whether more than this many inputs are waiting.
+    pub(super) fn has_more_than(&self, inputs: usize) -> bool {
+        let items = self.sources.iter().flat_map(|source| &source.waiting);
+        items.filter(|item| item.input.is_some()).nth(inputs).is_some()
     }
 
-    /// Adds up to `max` inputs that need not wait for the backlog. Each leaves a gap, which the cursor passes later.
-    pub(super) fn take_overtaking(&mut self, batch: &mut Batch<S::Input>, max: usize) {
+    /// Begins a batch with up to `max` inputs that need not wait for the backlog. They go first, so that their pages are
+    /// also sent first. Each leaves a gap, which the cursor passes later.
+    pub(super) fn take_overtaking(&mut self, max: usize) -> Batch<S::Input> {
         let queues = self.sources.iter().map(|source| {
             source.waiting.iter().map(|item| Some((item.accepted_at, S::priority(item.input.as_ref()?)?)))
         });
-        for (queue, position) in overtaking::select(queues).into_iter().take(max) {
-            let source = &mut self.sources[queue];
+        let candidates = if max > 0 { overtaking::select(queues) } else { Vec::new() };
+        let mut batch = Batch {
+            inputs: Vec::new(),
+            positions: Vec::new(),
+            overtaking: 0,
+            cursors: Vec::new(),
+            overtaking_candidates: candidates.len(),
+            gaps: self.sources.iter().map(|source| source.cursor.ahead.clone()).collect(),
+            passed: vec![0; self.sources.len()],
+        };
+        for (queue, position) in candidates.into_iter().take(max) {
             // Skipping only this source could reorder the inputs of a routing key.
-            if source.cursor.ahead.len() >= overtaking::AHEAD_MAX {
+            if batch.gaps[queue].len() >= overtaking::AHEAD_MAX {
                 break;
             }
-            let item = &mut source.waiting[position];
-            let Some(input) = item.input.take() else { continue };
-            source.cursor.ahead.insert((item.seq, item.index));
-            batch.push(input, &source.journal, item.seq, item.index);
-            batch.overtaking += 1;
-            batch.set_cursor(source);
+            let source = &mut self.sources[queue];
+            batch.gaps[queue].insert((source.waiting[position].seq, source.waiting[position].index));
+            batch.take_from(source, position);
+        }
+        batch.overtaking = batch.inputs.len();
+        batch
+    }
+
+    /// Completes a batch with up to `max` inputs: those of sources with priority, then the others by time of acceptance.
+    /// The order within a source is kept.
+    pub(super) fn take_in_order(&mut self, batch: &mut Batch<S::Input>, max: usize) {
+        while batch.inputs.len() < batch.overtaking + max {
+            let heads = self.sources.iter().enumerate().filter_map(|(at, source)| {
+                let item = source.waiting.get(batch.passed[at])?;
+                Some((!source.goes_first, item.accepted_at, at))
+            });
+            let Some((_, _, at)) = heads.min() else { break };
+            batch.take_from(&mut self.sources[at], batch.passed[at]);
+            batch.passed[at] += 1;
+        }
+        for (at, source) in self.sources.iter().enumerate() {
+            let last_passed = batch.passed[at].checked_sub(1).map(|last| &source.waiting[last]);
+            let Cursor { next, skip, previous, .. } = *last_passed.map_or(&source.cursor, |item| &item.after);
+            let cursor = Cursor { next, skip, previous, ahead: batch.gaps[at].split_off(&(next, skip)) };
+            if cursor != source.cursor {
+                batch.cursors.push((source.journal.clone(), cursor));
+            }
+        }
+    }
+
+    /// Moves past the batch that was taken last.
+    pub(super) fn confirm(&mut self, batch: &Batch<S::Input>) {
+        for (source, passed) in self.sources.iter_mut().zip(&batch.passed) {
+            source.waiting.drain(..*passed);
+            if let Some((_, cursor)) = batch.cursors.iter().find(|(journal, _)| *journal == source.journal) {
+                source.cursor = cursor.clone();
+            }
+        }
+    }
+
+    /// Returns the batch that was taken last to its places. Unlike [`Self::rewind`], this keeps the backlog that was read,
+    /// which takes seconds to read again from an overloaded store.
+    pub(super) fn put_back(&mut self, batch: Batch<S::Input>) {
+        for (position, input) in batch.positions.iter().zip(batch.inputs) {
+            let source = self.sources.iter_mut().find(|source| source.journal == position.journal);
+            let waiting = &mut source.expect("the sources do not change during a batch").waiting;
+            let at = waiting.partition_point(|item| (item.seq, item.index) < (position.seq, position.index));
+            waiting[at].input = Some(input);
         }
     }
 }

@@ -1,9 +1,11 @@
 //! The size limit of an entry, whatever a batch leads to.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use pd_kit::memory::journal::{Fault, NoFaults, Op};
-use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
+use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
+use pd_store::journal::{ENTRY_BYTES_MAX, JournalName, Seq};
 
 use super::fixture::{Fixture, is_own_append};
 
@@ -20,6 +22,26 @@ async fn a_batch_that_leads_to_more_than_an_entry_holds_is_split() {
         world.entries(&JournalName::incidents()).await.iter().map(|it| it.body.len()).collect();
     assert!(sizes.iter().all(|size| *size <= ENTRY_BYTES_MAX), "{sizes:?}");
     assert!((4..10).contains(&sizes.len()), "split, but not more than needed: {sizes:?}");
+    world.assert_each_once(lines).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn splitting_a_batch_does_not_read_the_backlog_again() {
+    let reads = Arc::new(AtomicUsize::new(0));
+    let world = Fixture::new(1, NoFaults);
+    let (door, counter) = (world.door.clone(), Arc::clone(&reads));
+    world.set_faults(move |op: &Op| {
+        if op.kind == OpKind::Read && op.journal.as_ref() == Some(&door) && op.at == Seq::FIRST {
+            counter.fetch_add(1, Ordering::Relaxed);
+        }
+        Fault::None
+    });
+    let lines: Vec<_> = (0..10).map(|number| format!("big {number} 300000")).collect();
+    world.feed(&lines).await;
+    let running = world.run(1).await;
+    world.wait_until("all are counted", || running.counted() == 10).await;
+    running.stop().await;
+    assert_eq!(reads.load(Ordering::Relaxed), 1);
     world.assert_each_once(lines).await;
 }
 

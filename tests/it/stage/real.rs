@@ -189,8 +189,8 @@ async fn a_quiet_trigger_overtakes_a_flood_and_counts_once_after_a_crash() {
     world.wait_until("the first batch is decided", || !first.state().incidents.is_empty()).await;
     let opened: Vec<_> =
         first.state().incidents.values().map(|incident| incident.alerts[0].dedup_key.to_string()).collect();
-    assert_eq!(opened[..BATCH], flood[..BATCH]);
-    assert_eq!(opened[BATCH..], ["quiet 1", "quiet 2"]);
+    assert_eq!(opened[..2], ["quiet 1", "quiet 2"]);
+    assert_eq!(opened[2..], flood[..BATCH]);
     first.kill().await;
 
     world.set_faults(NoFaults);
