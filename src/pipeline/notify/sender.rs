@@ -38,7 +38,7 @@ use super::metrics::Metrics;
 use super::recipient::unsubscribed;
 use super::send_capacity::{SendCapacity, SendPermit};
 use super::transport::{Addressee, Transport};
-use crate::keyring::Keyring;
+use crate::keyring::{self, Keyring};
 use crate::overload::RetryBudget;
 
 /// Maximum number of destinations that are remembered; more only while they are busy or their circuit is open.
@@ -311,13 +311,11 @@ impl Task {
             let outcome = AttemptOutcome::Permanent { reason: Arc::from(reason) };
             return Some(ClaimResult::without_sending(claim, permit, outcome));
         }
-        let destination = match Addressee::of_claim(&state, &claim, &deps.keyring) {
-            Ok(Some(to)) => compose::destination(channel, &to.address),
+        let destination = match destination_of(&claim, &state, &deps.keyring) {
+            Ok(destination) => destination,
             Err(error) => {
                 return Some(ClaimResult::without_sending(claim, permit, attempt::cannot_open(&error)));
             }
-            // The recheck decides what that means.
-            Ok(None) => String::new(),
         };
         let budget = self.budgets.entry(channel).or_default();
         let retry = if claim.retry { budget.begin(now) } else { None };
@@ -431,6 +429,20 @@ impl Task {
             self.destinations.remove(&key);
         }
     }
+}
+
+/// Empty if the channel has a single provider, or if the recipient was deleted: the attempt deals with that.
+fn destination_of(
+    claim: &Claim,
+    state: &incidents::state::State,
+    keyring: &Keyring,
+) -> Result<String, keyring::Error> {
+    let channel = claim.contact.channel;
+    if channel.spec().provider != Provider::PerAddress {
+        return Ok(String::new());
+    }
+    let addressee = Addressee::of_claim(state, claim, keyring)?;
+    Ok(addressee.map(|to| compose::destination(channel, &to.address)).unwrap_or_default())
 }
 
 fn no_provider(channel: Channel) -> AttemptOutcome {

@@ -212,7 +212,9 @@ impl Stage for Notify {
     }
 
     fn before_append(&mut self, facts: &[Fact], state: &State) {
-        self.sender.send_claims(facts, state, |channel| self.is_sent_early(channel));
+        if self.sends_early {
+            self.sender.send_claims(facts, state, |channel| self.is_sent_early(channel));
+        }
     }
 
     fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {
