@@ -1,4 +1,5 @@
-//! The whole way of an event, measured in turn on this program and on another release, as medians and their ratios.
+//! Measures the path from event to notification on this binary and on another release, in alternating rounds. Prints
+//! medians, and the median and range of the ratios within each round.
 
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
@@ -43,16 +44,29 @@ pub(crate) fn run(options: &Options, against: &str) {
     }
     for (place, (name, _)) in rounds[0][0].iter().enumerate() {
         let [ours, theirs] =
-            rounds.each_ref().map(|rounds| median(rounds.iter().map(|round| round[place].1).collect()));
-        figure(name, format!("{ours:.2} against {theirs:.2}, ratio {:.2}", ours / theirs));
+            rounds.each_ref().map(|rounds| rounds.iter().map(|round| round[place].1).collect::<Vec<_>>());
+        figure(name, comparison(&ours, &theirs));
         if name == BURST_RATE && !of_alertmanager.is_empty() {
-            let theirs = median(of_alertmanager.clone());
-            figure(
-                "the same, and Alertmanager's",
-                format!("{ours:.2} against {theirs:.2}, ratio {:.2}", ours / theirs),
-            );
+            figure("  against Alertmanager", comparison(&ours, &of_alertmanager));
         }
     }
+}
+
+/// Each side has one value per round.
+fn comparison(ours: &[f64], theirs: &[f64]) -> String {
+    let ratios: Vec<f64> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
+    format!(
+        "{} against {}, ratio {}",
+        median_and_range(ours),
+        median_and_range(theirs),
+        median_and_range(&ratios)
+    )
+}
+
+fn median_and_range(values: &[f64]) -> String {
+    let lowest = values.iter().copied().fold(f64::INFINITY, f64::min);
+    let highest = values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
+    format!("{:.2} ({lowest:.2} to {highest:.2})", median(values.to_vec()))
 }
 
 fn prepare(program: &str, configuration: &str) -> Rig {
@@ -80,7 +94,7 @@ fn accepting(program: &str, options: &Options) -> Figures {
         let template = Template::trigger(&comparator.address, &"0".repeat(32));
         load::run(&plan(options.connections, &comparator.address, template, end)).rate()
     };
-    // The limit anew for each: the speed of a shared machine changes within seconds.
+    // Measure the limit again each time, because the speed of a shared machine changes within seconds.
     let measure = |name: &str, rig: Rig, keys_from| {
         let limit = limit();
         let load = load::run(&Plan { keys_from, ..load_on(&rig, options, end) });
