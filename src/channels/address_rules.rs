@@ -1,10 +1,11 @@
 //! Checks that a valid address is also one that the configured providers can send to.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use pd_base::address::AddressError;
+use pd_base::address::{AddressError, parsed_url};
 use pd_domain::channel::Channel;
 
+use crate::receivers::AddressPolicy;
 use crate::{ContactAddress, check_address, ntfy};
 
 /// What the configured providers require of addresses. The default requires nothing, and neither does a channel without
@@ -17,6 +18,8 @@ pub struct AddressRules {
     pub(crate) needs_ntfy_url: bool,
     pub(crate) gateways: BTreeSet<String>,
     pub(crate) without_provider: BTreeSet<Channel>,
+    /// Which hosts may be reached, for the channels whose addresses are URLs.
+    pub(crate) policies: BTreeMap<Channel, AddressPolicy>,
 }
 
 impl AddressRules {
@@ -65,6 +68,12 @@ impl AddressRules {
         Ok(parsed)
     }
 
+    /// Why the server would refuse to connect to this address. Such an address is still accepted, so that the
+    /// configuration can be changed afterward.
+    pub fn blocked_reason(&self, channel: Channel, address: &str) -> Option<String> {
+        self.policies.get(&channel)?.blocked_reason(&parsed_url(address).ok()?)
+    }
+
     /// A warning for someone who adds a contact method that cannot receive anything yet.
     pub fn missing_provider_warning(&self, channel: Channel) -> Option<String> {
         self.without_provider.contains(&channel).then(|| {
@@ -79,6 +88,26 @@ impl AddressRules {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_private_host_is_reported_unless_it_is_allowed() {
+        let allow = Vec::from_iter("10.1.0.0/16".parse().ok());
+        let policies = BTreeMap::from([(Channel::Webhook, AddressPolicy::new(Channel::Webhook, allow))]);
+        let rules = AddressRules { policies, ..AddressRules::default() };
+        for (url, kind) in [
+            ("http://127.0.0.1:9000/hook", Some("a loopback")),
+            ("http://localhost/hook", Some("a loopback")),
+            ("http://[::1]/hook", Some("a loopback")),
+            ("http://10.2.0.1/hook", Some("a private")),
+            ("http://10.1.0.1/hook", None),
+            ("https://hooks.example.org/hook", None),
+        ] {
+            let expected = kind.map(|kind| {
+                format!("the URL has {kind} address; to allow it, add its IP address to `allow` in [deliver.webhook]")
+            });
+            assert_eq!(rules.blocked_reason(Channel::Webhook, url), expected, "{url}");
+        }
+    }
 
     #[test]
     fn addresses_are_rejected_only_if_the_configured_providers_cannot_use_them() {

@@ -14,6 +14,7 @@ use crate::answers::{Callbacks, Polled};
 use crate::email::Email;
 use crate::preview::Preview;
 use crate::providers::Provider;
+use crate::receivers::AddressPolicy;
 
 pub(crate) struct Driver {
     pub(crate) channel: Channel,
@@ -96,6 +97,8 @@ pub(crate) struct Connection {
     pub(crate) polled: Vec<Arc<dyn Polled>>,
     /// Whether addresses must name their server, because there is no default one.
     pub(crate) needs_url: bool,
+    /// Which hosts may be reached, if users enter URLs.
+    pub(crate) policy: Option<AddressPolicy>,
 }
 
 pub(crate) enum Route {
@@ -116,6 +119,6 @@ impl Connection {
     }
 
     pub(crate) fn by(route: Route) -> Self {
-        Self { route, callbacks: Vec::new(), polled: Vec::new(), needs_url: false }
+        Self { route, callbacks: Vec::new(), polled: Vec::new(), needs_url: false, policy: None }
     }
 }

@@ -35,7 +35,8 @@ pub(crate) const DRIVER: Driver = Driver {
         Some(Configured::new(Settings::read(section), |settings, deps| {
             let connection =
                 Connection::direct(Ntfy::new(settings, &deps.settings.proxy, Arc::clone(deps.clock)))?;
-            Ok(Connection { needs_url: settings.server.is_none(), ..connection })
+            let policy = Some(settings.receivers.policy(Channel::Ntfy));
+            Ok(Connection { needs_url: settings.server.is_none(), policy, ..connection })
         }))
     }),
 };

@@ -15,6 +15,7 @@ use crate::gateway::Gateways;
 use crate::message_template::{MessageTemplate, Templated};
 use crate::preview::Preview;
 use crate::providers::Providers;
+use crate::receivers::AddressPolicy;
 use crate::{AddressRules, DRIVERS, Settings, console, driver_of, twilio};
 
 /// Why a channel cannot be used.
@@ -39,6 +40,7 @@ pub struct Transports {
     pub polled: Vec<Arc<dyn Polled>>,
     templates: BTreeMap<Channel, MessageTemplate>,
     needs_ntfy_url: bool,
+    policies: BTreeMap<Channel, AddressPolicy>,
 }
 
 impl Transports {
@@ -78,6 +80,7 @@ impl Transports {
         self.callbacks.extend(connection.callbacks);
         self.polled.extend(connection.polled);
         self.needs_ntfy_url |= connection.needs_url;
+        self.policies.extend(connection.policy.map(|policy| (channel, policy)));
         let mut transport: Arc<dyn Transport> = match connection.route {
             Route::Direct(transport) => transport,
             Route::Providers(list) if list.is_empty() => return,
@@ -111,6 +114,7 @@ impl Transports {
         AddressRules {
             needs_country_code: international.map(|(channel, _)| *channel).collect(),
             needs_ntfy_url: self.needs_ntfy_url,
+            policies: self.policies.clone(),
             gateways: gateways.map(str::to_owned).collect(),
             without_provider: optional.filter(|channel| !self.by_channel.contains_key(channel)).collect(),
         }

@@ -240,6 +240,11 @@ impl Reader<'_> {
         {
             self.read.notes.push(note);
         }
+        if let Some(reason) = self.cx.address_rules.blocked_reason(channel, &read.address)
+            && present.is_none()
+        {
+            self.read.notes.push(format!("{path}: cannot be paged yet: {reason}"));
+        }
         let address = self.seal(path, known, key, &read.address, present.map(|it| &it.address))?;
         let old = present.and_then(|it| it.secret.as_ref());
         let secret = match &method.secret {

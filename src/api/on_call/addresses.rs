@@ -168,7 +168,9 @@ fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>, rules: &A
 /// Why nothing can be sent there, and what to do.
 fn wrong(view: &View<'_>, user: &User, method: &ContactMethod, rules: &AddressRules) -> Option<String> {
     let address = view.keyring.open(&user.key, &method.address).ok()?;
-    let refused = rules.check_new(method.channel, &address, method.country_code).err()?;
+    let Err(refused) = rules.check_new(method.channel, &address, method.country_code) else {
+        return rules.blocked_reason(method.channel, &address);
+    };
     let user = user_argument(view, user);
     Some(format!("{}; {}: run `pd user contact set {user} {} ADDRESS`", refused.why, refused.cure, method.id))
 }

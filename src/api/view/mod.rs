@@ -60,6 +60,7 @@ pub struct View<'a> {
     pub(crate) query: &'a Query,
     /// By which messages can be sent.
     pub(crate) channels: &'a BTreeSet<Channel>,
+    pub(crate) address_rules: &'a pd_channels::AddressRules,
     /// The archived incident that is shown, if it is one: it has the names of objects that were deleted since.
     pub(crate) closed: Option<&'a ClosedIncident>,
     pub(crate) viewer: Viewer<'a>,
@@ -122,6 +123,7 @@ impl<'a> View<'a> {
             channels,
             closed: None,
             viewer,
+            address_rules: &deps.settings.address_rules,
             token_uses: &deps.token_uses,
         })
     }

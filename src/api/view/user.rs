@@ -24,6 +24,7 @@ pub(crate) fn health(health: &ContactHealth, is_canary: bool) -> wire_contact::C
     wire_contact::ContactHealth {
         unverified: health.unverified && !is_canary,
         sign_in_blocked: false,
+        blocked_reason: None,
         last_result: result.map(str::to_owned),
         last_failure: health.failure.as_deref().map(str::to_owned),
         last_sent_at: health.sent_at.map(Timestamp::to_iso_millis),
@@ -124,6 +125,10 @@ impl View<'_> {
             label: method.label.to_string(),
             health: wire_contact::ContactHealth {
                 sign_in_blocked: !method.health.unverified && needs_verification(self.state, user, method),
+                blocked_reason: self
+                    .address_rules
+                    .blocked_reason(method.channel, &address)
+                    .filter(|_| !is_canary),
                 ..health(&method.health, is_canary)
             },
             address: self.viewer.address(user, method, address),

@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use pd_base::config::Cidr;
 use pd_domain::channel::Channel;
+use url::{Host, Url};
 
 /// An address that may not be reached.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -25,15 +26,15 @@ impl ForbiddenAddress {
     }
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct AddressPolicy {
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct AddressPolicy {
     channel: Channel,
     allow: Vec<Cidr>,
 }
 
 impl AddressPolicy {
     /// Allows public addresses and these.
-    pub(super) fn new(channel: Channel, allow: Vec<Cidr>) -> Self {
+    pub(crate) fn new(channel: Channel, allow: Vec<Cidr>) -> Self {
         Self { channel, allow }
     }
 
@@ -45,6 +46,24 @@ impl AddressPolicy {
             return Ok(());
         }
         kind(address).map_or(Ok(()), |kind| Err(ForbiddenAddress { address, kind, channel: self.channel }))
+    }
+
+    /// Why requests to this URL would be blocked, as far as that is known without a DNS lookup. It leaves out the address,
+    /// which is contact data.
+    pub(crate) fn blocked_reason(&self, url: &Url) -> Option<String> {
+        let forbidden = match url.host()? {
+            Host::Ipv4(address) => self.check(address.into()),
+            Host::Ipv6(address) => self.check(address.into()),
+            Host::Domain("localhost") => {
+                self.check(Ipv6Addr::LOCALHOST.into()).or_else(|_| self.check(Ipv4Addr::LOCALHOST.into()))
+            }
+            Host::Domain(_) => Ok(()),
+        };
+        let ForbiddenAddress { kind, channel, .. } = forbidden.err()?;
+        Some(format!(
+            "the URL has {kind} address; to allow it, add its IP address to `allow` in [deliver.{}]",
+            channel.name()
+        ))
     }
 }
 

@@ -18,8 +18,9 @@ use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url, redirect};
 
+pub(crate) use self::addresses::AddressPolicy;
+use self::addresses::ForbiddenAddress;
 pub use self::addresses::is_public;
-use self::addresses::{AddressPolicy, ForbiddenAddress};
 pub use self::download::Downloads;
 use self::resolver::{Lookup, Resolver};
 use self::route::{LOOKUP_TIMEOUT, NoRoute, Route, Router};
@@ -52,6 +53,10 @@ impl Settings {
         let timeout = section.text("timeout", timeout).unwrap_or(Duration::from_secs(5));
         section.finish();
         Self { allow, timeout }
+    }
+
+    pub(crate) fn policy(&self, channel: Channel) -> AddressPolicy {
+        AddressPolicy::new(channel, self.allow.clone())
     }
 }
 

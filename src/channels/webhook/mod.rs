@@ -30,11 +30,9 @@ pub(crate) const DRIVER: Driver = Driver {
     addresses: Addresses::Text(address::url),
     preview: |message| Preview::json(Content::of(message).headline, &body(message)),
     setup: Setup::Shared(|deps| {
-        Connection::direct(Webhook::new(
-            deps.settings.webhook.clone(),
-            &deps.settings.proxy,
-            Arc::clone(deps.clock),
-        ))
+        let settings = &deps.settings.webhook;
+        let webhook = Webhook::new(settings.clone(), &deps.settings.proxy, Arc::clone(deps.clock));
+        Ok(Connection { policy: Some(settings.policy(Channel::Webhook)), ..Connection::direct(webhook)? })
     }),
 };
 

@@ -159,3 +159,17 @@ fn a_telephone_opens_the_contact_card_without_a_token() {
     rig.ok(&["key", "revoke-links"]);
     assert_eq!(open(path, "none").status, 403);
 }
+
+#[test]
+fn a_webhook_that_the_server_may_not_reach_is_reported_before_any_page() {
+    let rig = Rig::start();
+    let (_, warning, code) =
+        said(&rig.pd(&["user", "contact", "add", "me", "webhook", "http://127.0.0.1:9/hook"]));
+    assert!(
+        code == Some(0) && warning.contains("cannot be paged yet: the URL has a loopback address"),
+        "{warning}"
+    );
+    let found = findings(&rig, "address_unusable");
+    assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.webhook]"), "{found:?}");
+    assert_eq!(rig.pd(&["check"]).status.code(), Some(9));
+}

@@ -132,6 +132,9 @@ pub(super) async fn contact(session: &mut Session, command: Contact) -> anyhow::
             let what = describe_contact_method(&*Typed::read(json!(new))?);
             let call = endpoints::CREATE_CONTACT_METHOD.send_to(&edit.user.head.id, One(new.clone()));
             let added = edit.submit(session, call, &new, &what).await?;
+            if let Some(reason) = added.as_ref().and_then(|method| method["blocked_reason"].as_str()) {
+                session.out.warn(&format!("this contact method cannot be paged yet: {}", escape(reason)));
+            }
             if added.is_some_and(|method| method["enabled"] == false) {
                 session.out.note(&format!(
                     "no provider is configured for {}, so this contact method cannot be paged yet",
