@@ -18,7 +18,7 @@ pub(super) trait ConfigObject: Object {
     /// The text that identifies an object in files.
     const NAME: fn(&Self::File) -> &str;
     const DELETION: fn(Self::Id) -> Deletion;
-    /// Whether several objects may have the same name. Then their order distinguishes them.
+    /// Whether several objects may have the same name. They are matched with [`Reader::match_existing`].
     const MAY_REPEAT: bool = false;
     /// Whether exports omit the list if it is empty, so that clients of releases without this kind can still read them.
     const OMIT_IF_EMPTY: bool = false;
@@ -81,7 +81,7 @@ impl Section {
 fn export<T: ConfigObject>(cx: ConfigContext<'_>, secrets: Secrets<'_>, file: &mut Configuration) {
     let present = T::table(cx.state).values().filter(|it| !it.has_ended(cx.now));
     let mut all: Vec<_> = present.map(|it| it.export(cx, secrets)).collect();
-    // The sort is stable: objects with the same name stay in order of creation.
+    // The sort is stable: objects with the same name stay in order of ID.
     all.sort_by_cached_key(|it| T::NAME(it).to_lowercase());
     *T::LIST(file) = Some(all).filter(|all| !(T::OMIT_IF_EMPTY && all.is_empty()));
 }
@@ -103,13 +103,11 @@ fn read<T: ConfigObject>(reader: &mut Reader<'_>, file: &mut Configuration) {
 }
 
 fn unmanaged<T: ConfigObject>(reader: &Reader<'_>) -> Vec<Unmanaged> {
-    let Some(mut places) = reader.places.get(&T::KIND).cloned() else { return Vec::new() };
+    let Some(places) = reader.places.get(&T::KIND) else { return Vec::new() };
     let mut found = Vec::new();
     for it in T::table(reader.cx.state).values().filter(|it| !it.has_ended(reader.cx.now)) {
-        let place = places.get_mut(&it.key()).and_then(|places| {
-            // As many objects stay as the file has.
-            if T::MAY_REPEAT { places.pop() } else { places.first().copied() }
-        });
+        let is_in_file = !T::MAY_REPEAT || reader.matched.contains(&it.id().into());
+        let place = places.get(&it.key()).and_then(|places| places.first().copied()).filter(|_| is_in_file);
         match place {
             Some(place) => found.extend(it.unmanaged_parts(&reader.read.desired[place])),
             None => found.push(Unmanaged {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use pd_base::address::{self, AddressError};
 use pd_base::kind::Kind;
 use pd_domain::desired::Desired;
+use pd_domain::id::ObjectId;
 use pd_domain::privacy::{key_of, placeholder_id};
 use pd_domain::service::RoutingKey;
 use pd_domain::user::User;
@@ -39,6 +40,8 @@ pub(super) struct Reader<'a> {
     pub(super) read: DesiredConfig,
     /// The kinds in the file, and the places of their objects in `read.desired`, by key.
     pub(super) places: BTreeMap<Kind, BTreeMap<String, Vec<usize>>>,
+    /// Of the kinds whose names may repeat, the existing objects that the file has.
+    pub(super) matched: BTreeSet<ObjectId>,
     /// Applied after all objects, because they may refer to objects that come later in the file. Each has its path.
     pub(super) deferred: Vec<(String, Desired)>,
     errors: Vec<String>,
@@ -53,6 +56,7 @@ impl<'a> Reader<'a> {
             users: BTreeSet::new(),
             read: DesiredConfig::default(),
             places: BTreeMap::new(),
+            matched: BTreeSet::new(),
             deferred: Vec::new(),
             errors: Vec::new(),
             duplicates: Vec::new(),
@@ -102,9 +106,21 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// The number of objects so far that are called like this one.
-    pub(super) fn count<T: ConfigObject>(&self, it: &T::File) -> usize {
-        let places = self.places.get(&T::KIND).and_then(|places| places.get(&T::file_key(self, it)));
+    /// Matches an object in the file with one of the existing objects of that name, and returns its index among them. An
+    /// index beyond them creates an object. Existing objects are in no useful order, so one that `is_same` is preferred.
+    pub(super) fn match_existing<T: ConfigObject>(
+        &mut self,
+        in_file: &T::File,
+        is_same: impl Fn(&T) -> bool,
+    ) -> usize {
+        let existing = T::table(self.cx.state).with_name(T::NAME(in_file));
+        let existing = existing.filter(|object| !object.has_ended(self.cx.now)).enumerate();
+        let unmatched = existing.filter(|(_, object)| !self.matched.contains(&object.id().into()));
+        if let Some((index, object)) = unmatched.min_by_key(|(_, object)| !is_same(object)) {
+            self.matched.insert(object.id().into());
+            return index;
+        }
+        let places = self.places.get(&T::KIND).and_then(|places| places.get(&T::file_key(self, in_file)));
         places.map_or(0, Vec::len)
     }
 

@@ -65,8 +65,6 @@ impl ConfigObject for WebhookSubscription {
         } else {
             path_of(Kind::Webhook, &it.description)
         };
-        let nth = reader.count::<Self>(it);
-        let known = cx.state.webhooks.with_name(&it.description).nth(nth);
         let address = match placeholder_id(&it.url) {
             Some(_) => None,
             None => {
@@ -75,6 +73,11 @@ impl ConfigObject for WebhookSubscription {
                 Some(url.address)
             }
         };
+        let nth = reader.match_existing(it, |known: &Self| match &address {
+            Some(url) => known.endpoint.address.fingerprint == cx.keyring.fingerprint(url),
+            None => placeholder_id(&it.url) == Some(known.id),
+        });
+        let known = cx.state.webhooks.with_name(&it.description).nth(nth);
         let headers = it
             .custom_headers
             .as_ref()

@@ -1,11 +1,12 @@
 //! Maintenance windows in files.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::desired::{Deletion, Desired, DesiredWindow};
+use pd_domain::desired::{Deletion, Desired, DesiredWindow, fold_name};
 use pd_domain::maintenance::{MaintenanceWindow, Weekly, WindowChange};
 use pd_domain::service::Service;
 use pd_wire::configuration as file;
@@ -59,9 +60,14 @@ impl ConfigObject for MaintenanceWindow {
         if last.is_some_and(|last| last <= reader.cx.now) {
             return reader.read.notes.push(format!("{path}: ignored because it has already ended"));
         }
+        let (cx, services) = (reader.cx, folded(window.services.iter().cloned()));
+        let nth = reader.match_existing(window, |known: &Self| {
+            let is_same_time = known.weekly == weekly && (weekly.is_some() || Some(known.end) == end);
+            is_same_time && folded(known.services.iter().map(|id| cx.name::<Service>(*id))) == services
+        });
         let desired = DesiredWindow {
             description: window.description.trim().into(),
-            nth: reader.count::<Self>(window),
+            nth,
             services: window.services.iter().map(|name| Arc::from(name.trim())).collect(),
             change: WindowChange {
                 condition: Some(condition(window.when.as_deref())),
@@ -77,6 +83,10 @@ impl ConfigObject for MaintenanceWindow {
     fn has_ended(&self, now: Timestamp) -> bool {
         self.is_past(now)
     }
+}
+
+fn folded(names: impl Iterator<Item = String>) -> BTreeSet<String> {
+    names.map(|name| fold_name(&name)).collect()
 }
 
 impl Reader<'_> {

@@ -291,3 +291,32 @@ fn business_services_tags_and_orchestrations_are_applied_exported_and_pruned() {
         &["4 removed"],
     );
 }
+
+#[test]
+fn objects_that_share_a_description_keep_their_ids() {
+    let rig = Rig::start();
+    let path = rig.home().join("same.toml");
+    let apply = |days: &[u8], options: &[&str]| {
+        let objects = days.iter().map(|day| {
+            format!(
+                "[[maintenance_windows]]\ndescription = 'upgrade'\nservices = ['default']\n\
+                 start = '2099-01-0{day}T01:00:00Z'\nend = '2099-01-0{day}T02:00:00Z'\n\
+                 [[webhook_subscriptions]]\ndescription = 'tickets'\nurl = 'https://tickets.example.org/{day}'\nactive = false\n"
+            )
+        });
+        fs::write(&path, objects.collect::<String>()).unwrap();
+        pd(&rig, &[&["apply", "-f", path.to_str().unwrap()], options].concat(), 0)
+    };
+    let objects =
+        || ["maintenance_windows", "webhook_subscriptions"].map(|kind| rig.list(&format!("/{kind}"), kind));
+    apply(&[1, 2, 3], &[]);
+    let created = objects();
+    for days in [[1, 2, 3], [3, 2, 1]] {
+        apply(&days, &[]);
+        assert_eq!(objects(), created, "{days:?}");
+    }
+    apply(&[3, 1], &["--prune", "--yes"]);
+    for (left, created) in objects().iter().zip(&created) {
+        assert!(left.len() == 2 && left.iter().all(|object| created.contains(object)), "{left:?}");
+    }
+}
