@@ -74,6 +74,9 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         |_| crate::incidents::view::backup_summary("restored", &summary),
         now,
     )?;
+    if let Some(replaced) = &summary.replaced {
+        session.out.note(&format!("the replaced data is in {}", replaced.display()));
+    }
     if let Ok(events @ 1..) = offline::buffered_events(&installation.data) {
         let events = crate::incidents::view::count_of(usize::try_from(events).unwrap_or(usize::MAX), "event");
         session

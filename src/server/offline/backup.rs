@@ -24,7 +24,7 @@ pub(super) const OPEN_ATTEMPTS_MAX: u32 = 20;
 /// `to` exists, or copying failed; then `to` is removed again.
 pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
     if to.exists() {
-        return Err(Error::Exists(to.to_owned()));
+        return Err(Error::BackupExists(to.to_owned()));
     }
     files::create_dir(to)?;
     let made = if of.config.store.are_shared() { database::backup(of, to) } else { copy_all(of, to) };
@@ -77,5 +77,5 @@ pub(super) fn copy_all(of: &Installation, to: &Path) -> Result<Summary, Error> {
     files::write(&to.join(manifest::NAME), &manifest)?;
     files::sync_dir(to)?;
     files::sync_dir(disk::parent_dir(to))?;
-    Ok(Summary { path: to.to_owned(), files, bytes: bytes + manifest.len() as u64 })
+    Ok(Summary { path: to.to_owned(), files, bytes: bytes + manifest.len() as u64, replaced: None })
 }

@@ -126,9 +126,10 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
         let summary = replace_files(&unpacked, from, false)?;
         // After a rotation, the current key file also opens older backups, and the other servers already have it.
         let keeps_key = super::check_key(&unpacked, &key).is_ok();
-        if holds_data || (key.exists() && !keeps_key) {
-            let aside = of.data.join(format!("replaced-{}", now.as_millis()));
-            set_aside(of, &aside, holds_data).map_err(|error| Error::NotSetAside(Box::new(error)))?;
+        let replaces_anything = holds_data || (key.exists() && !keeps_key);
+        let replaced = replaces_anything.then(|| of.data.join(format!("replaced-{}", now.as_millis())));
+        if let Some(aside) = &replaced {
+            set_aside(of, aside, holds_data).map_err(|error| Error::NotSetAside(Box::new(error)))?;
             if holds_data {
                 let name = aside.file_name().unwrap_or_default();
                 files::write(&of.data.join(REPLACED_POINTER), name.as_encoded_bytes())?;
@@ -147,7 +148,7 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
             Migration::new(&source, &open(of, Purpose::Serving).await?, &|_| ()).restoring().run().await
         })?;
         drop(std::fs::remove_file(of.data.join(REPLACED_POINTER)));
-        Ok(Summary { path: of.data.clone(), ..summary })
+        Ok(Summary { path: of.data.clone(), replaced, ..summary })
     })
 }
 

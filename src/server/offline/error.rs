@@ -15,6 +15,8 @@ pub enum Error {
     NoInstallation(PathBuf),
     #[error("{} already exists", .0.display())]
     Exists(PathBuf),
+    #[error("{} already exists", .0.display())]
+    BackupExists(PathBuf),
     #[error("{} is in use by a running server", .0.display())]
     InUse(PathBuf),
     #[error("the outage buffer of {server} is not empty (events waiting for replay: {events})")]
@@ -40,6 +42,8 @@ pub enum Error {
     NoRoom { path: PathBuf, free: u64, needed: u64 },
     #[error("cannot stream the backup: {0}")]
     Stream(String),
+    #[error("the backup is not a complete tar file: {0}")]
+    UnreadableTar(io::Error),
     #[error("the backup does not match [store]: {0}")]
     StoresDiffer(String),
     #[error("journal `{0}` not found")]
@@ -110,6 +114,8 @@ impl Error {
             Self::Exists(_) => {
                 "choose another directory, or use `pd restore --replace` to move the existing files aside"
             }
+            Self::BackupExists(_) => "choose another directory",
+            Self::UnreadableTar(_) => "it may be truncated: copy it again, or try an older backup",
             Self::InUse(_) | Self::Open(pd_store::sqlite::journal::OpenError::Locked { .. }) => {
                 "stop the server first"
             }

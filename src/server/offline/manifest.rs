@@ -51,6 +51,7 @@ impl Manifest {
 
     /// Reads a backup's manifest and checks every file against it.
     pub(super) fn verify(folder: &Path) -> Result<Self, Error> {
+        std::fs::metadata(folder).map_err(Error::at(folder))?;
         let path = folder.join(NAME);
         let not = |path: &Path, reason: String| Error::NotABackup { path: path.to_owned(), reason };
         let text = std::fs::read(&path).map_err(|error| not(folder, format!("{NAME}: {error}")))?;

@@ -69,6 +69,9 @@ pub struct Summary {
     pub path: PathBuf,
     pub files: u64,
     pub bytes: u64,
+    /// Where a restore has put the data that it replaced.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaced: Option<PathBuf>,
 }
 
 /// A problem that stops a stage until an operator decides.

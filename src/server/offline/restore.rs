@@ -58,9 +58,9 @@ pub(super) fn replace_files(of: &Installation, from: &Path, replace: bool) -> Re
     files::write(&of.data.join(RESTORED), format!("{}\n", now.to_iso()).as_bytes())?;
     files::sync_dir(&of.data)?;
     let mut moves: Vec<(PathBuf, PathBuf)> = Vec::new();
-    if !there.is_empty() {
-        let aside = of.data.join(format!("replaced-{}", now.as_millis()));
-        files::create_dir(&aside)?;
+    let replaced = (!there.is_empty()).then(|| of.data.join(format!("replaced-{}", now.as_millis())));
+    if let Some(aside) = &replaced {
+        files::create_dir(aside)?;
         let number = |(at, path): (usize, &PathBuf)| {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             // Stores in different directories may have files of the same name.
@@ -75,7 +75,7 @@ pub(super) fn replace_files(of: &Installation, from: &Path, replace: bool) -> Re
         files::sync_dir(disk::parent_dir(&placed.to))?;
     }
     let bytes = manifest.files.iter().map(|part| part.bytes).sum();
-    Ok(Summary { path: of.data.clone(), files: places.len() as u64, bytes })
+    Ok(Summary { path: of.data.clone(), files: places.len() as u64, bytes, replaced })
 }
 
 /// Destinations of the backup's files. The journals must be spread over the configured stores as they were in the

@@ -63,7 +63,7 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read) -> Result<Staged, Err
     let staged = Staged::new(of)?;
     files::create_dir(staged.path())?;
     for (count, entry) in tar::Archive::new(from).entries().map_err(broken)?.enumerate() {
-        let mut entry = entry.map_err(broken)?;
+        let mut entry = entry.map_err(Error::UnreadableTar)?;
         if count >= FILES_MAX {
             return Err(Error::Stream("the archive contains too many files".to_owned()));
         }

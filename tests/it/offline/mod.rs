@@ -122,7 +122,7 @@ async fn a_restore_replaces_only_when_told_and_only_by_what_is_whole() {
     let of = installation(from.path(), ONE_FILE);
     let backup = kept.path().join("backup");
     offline::backup(&of, &backup).unwrap();
-    assert!(matches!(offline::backup(&of, &backup), Err(Error::Exists(_))));
+    assert!(matches!(offline::backup(&of, &backup), Err(Error::BackupExists(_))));
     let then = bench.incidents.lines().collect::<Vec<_>>();
     bench.accept("trigger", &["later"]).await;
     bench.consume().await;
@@ -134,7 +134,7 @@ async fn a_restore_replaces_only_when_told_and_only_by_what_is_whole() {
     assert!(matches!(exists, Error::Exists(_)), "{exists}");
     assert!(!from.path().join(RESTORED).exists());
 
-    offline::restore(&of, &backup, true).unwrap();
+    let summary = offline::restore(&of, &backup, true).unwrap();
     let store = open(from.path().join("pd.db"));
     assert_eq!(state_lines(&*store).await, then);
     drop(store);
@@ -143,7 +143,7 @@ async fn a_restore_replaces_only_when_told_and_only_by_what_is_whole() {
         .map(|entry| entry.unwrap().path())
         .filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("replaced-"))
         .collect();
-    assert_eq!(aside.len(), 1);
+    assert_eq!(aside, [summary.replaced.unwrap()]);
     let old = state_lines(&*open(aside[0].join("pd.db"))).await;
     assert_ne!(old, then, "the replaced file is kept beside the new one");
 

@@ -76,7 +76,8 @@ fn a_backup_goes_through_a_pipe_whole_or_fails() {
     );
     has(&ends(&rig, 1, "pd backup --data data - | head -c 1 > /dev/null"), &["cannot stream the backup"]);
     rig.kill9();
-    ends(&rig, 1, "pd restore --data data --replace - < <(head -c 20000 pd.tar)");
+    let truncated = ends(&rig, 1, "pd restore --data data --replace - < <(head -c 20000 pd.tar)");
+    has(&truncated, &["not a complete tar file", "may be truncated"]);
     run(&rig, "test -e data/pd.db; test ! -e data/backup-stream; pd restore --data from-file pd.tar");
     run(
         &rig,
