@@ -211,14 +211,15 @@ def upgrade_from_previous():
     sh("systemctl daemon-reload; systemctl start pd")
     wait("its first start", lambda: "first start" in sh("journalctl -u pd _EXE=/usr/local/bin/pd", check=False))
     sh("mkdir -p ~/.config; cp -r /var/lib/pd/.config/pd ~/.config")
+    old_format = sh("/usr/local/bin/pd api GET /status --jq .status.format").strip()
     load, process = Load("upgrade"), unit("MainPID")
     sh("apt-get install -y /trial/*.deb")
     assert unit("MainPID") == process, "the package has stopped the previous release"
     as_written("Switch from a custom systemd unit", "install.md")
     figures = load.finish()
     assert not load.refused, load.refused
-    wait("the new format", lambda: sh("pd api GET /status --jq .status.format") == "6\n")
-    sh("ls /var/lib/pd/backup-format-5-*/key; dpkg --purge pd-oncall")
+    wait("the new format", lambda: sh("pd api GET /status --jq .status.format") == "7\n")
+    sh(f"ls /var/lib/pd/backup-format-{old_format}-*/key; dpkg --purge pd-oncall")
     return figures
 
 
