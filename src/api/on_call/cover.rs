@@ -104,8 +104,9 @@ pub(super) fn show(cx: &RequestContext, request: &CoverRequest) -> Result<Cover,
         .schedules
         .get(&offer.schedule)
         .map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone));
+    let has_shifts = || !offer.remaining(&cx.state, cx.deps().clock.now()).is_empty();
     let (status, taken_by) = match request.status {
-        CoverStatus::Open if offer.remaining(&cx.state, cx.deps().clock.now()).is_empty() => ("over", None),
+        CoverStatus::Open if !has_shifts() => ("over", None),
         CoverStatus::Open => ("open", None),
         CoverStatus::Taken(user) => ("taken", Some(view.reference(user))),
         CoverStatus::Withdrawn => ("withdrawn", None),
@@ -122,6 +123,7 @@ pub(super) fn show(cx: &RequestContext, request: &CoverRequest) -> Result<Cover,
         note: offer.note.to_string(),
         asked: offer.asked.iter().map(|user| view.reference(*user)).collect(),
         status: status.to_owned(),
+        on_call_again: taken_by.is_some() && has_shifts(),
         taken_by,
     })
 }

@@ -179,6 +179,12 @@ async fn list(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     session.out.list("incident", &listed.items, &columns, now)?;
     if listed.items.is_empty() && session.out.is_text() {
         session.out.note("no incidents");
+        if !args.held && !client.target().is_pagerduty() {
+            let held = client.list::<Incident>(&request.with(param::HELD, "only"), 1).await;
+            if held.is_ok_and(|held| !held.items.is_empty()) {
+                session.out.note("held incidents are not shown; add --held to list them");
+            }
+        }
     }
     if listed.more {
         let hint = match args.limit {

@@ -98,9 +98,7 @@ struct Ask {
 
 const COLUMNS: [Column<Cover>; 8] = [
     column("NUMBER", |it, _| Cell::new(&it.id)),
-    column("STATUS", |it, _| {
-        Cell::new(it.taken_by.as_ref().map_or(it.status.clone(), |user| format!("taken by {}", user.name())))
-    }),
+    column("STATUS", |request, _| Cell::new(status_text(request))),
     shrinking("USER", |it, _| Cell::new(it.user.name())),
     shrinking("SCHEDULE", |it, _| Cell::new(it.schedule.name())),
     column("FROM", |it, at| Cell::new(at.date(it.shifts.first().map_or("", |shift| &shift.start)))),
@@ -108,6 +106,16 @@ const COLUMNS: [Column<Cover>; 8] = [
     wide("SHIFTS", |it, _| Cell::new(it.shifts.len().to_string())),
     wide("NOTE", |it, _| Cell::new(&it.note)),
 ];
+
+fn status_text(request: &Cover) -> String {
+    match &request.taken_by {
+        Some(user) if request.on_call_again => {
+            format!("taken by {}, but {} is on call again", user.name(), request.user.name())
+        }
+        Some(user) => format!("taken by {}", user.name()),
+        None => request.status.clone(),
+    }
+}
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;

@@ -88,9 +88,10 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
     }
     out += &buffer::describe(process, moment);
     out += &format_line(status);
-    let IncidentCounts { triggered, acknowledged, resolved, opened, .. } = status.incidents;
+    let IncidentCounts { triggered, acknowledged, held, resolved, opened } = status.incidents;
+    let held = if held > 0 { format!("{held} held, ") } else { String::new() };
     out += &format!(
-        "incidents: {triggered} triggered, {acknowledged} acknowledged, {resolved} resolved recently, {opened} in total\n"
+        "incidents: {triggered} triggered, {acknowledged} acknowledged, {held}{resolved} resolved recently, {opened} in total\n"
     );
     for stage in &process.stages {
         out += &format!("{}\n", stage_line(stage));

@@ -115,6 +115,10 @@ pub struct Cover {
     /// shifts.
     pub status: String,
     pub taken_by: Option<Reference>,
+    /// True if the request was taken, but its user is on call for some of the shifts again, for example because
+    /// the user who took it has since added time off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_call_again: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]

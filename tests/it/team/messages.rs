@@ -93,3 +93,26 @@ fn setup_says_when_it_adds_a_user_instead_of_taking_over_the_initial_one() {
     let plan = office.run(&format!("printf '{answers}' | pd setup --dry-run 2>&1"));
     has(&plan, &["Zoe will be added as a separate user", "rotates weekly"]);
 }
+
+#[test]
+fn a_cover_request_shows_when_its_user_is_on_call_again() {
+    let office = office();
+    office.hire("eva", "");
+    office.run("pd cover ask 'jan 11 14:00..18:00' --user bob --to eva; as eva pd cover accept 1");
+    let taken = office.run("pd cover list");
+    assert!(taken.contains("taken by eva") && !taken.contains("again"), "{taken}");
+    office.run("as eva pd away 'jan 11'");
+    has(&office.run("pd cover list"), &["taken by eva, but bob is on call again"]);
+}
+
+#[test]
+fn an_empty_list_and_the_status_mention_held_incidents() {
+    let office = office();
+    assert_eq!(office.run("pd list").trim(), "no incidents");
+    office
+        .run("pd maintenance create upgrade --service shop --for 1h; pd trigger 'disk full' --service shop");
+    let is_held = || office.run("pd list --held").contains("disk full");
+    office.rig.wait_until("the incident is held", pd_kit::office::LIMIT, is_held);
+    has(&office.run("pd list"), &["add --held"]);
+    has(&office.run("pd status"), &["0 acknowledged, 1 held, 0 resolved"]);
+}

@@ -87,7 +87,9 @@ impl TimeParser {
             _ => end,
         };
         if end <= start {
-            let message = format!("invalid range `{typed}`: the end must be after the start");
+            let cause =
+                if is_one_day { "it has a start time but no end" } else { "the end must be after the start" };
+            let message = format!("invalid range `{typed}`: {cause}");
             let hint = "specify a day or a range, such as 'dec 28..jan 3' or 'friday 14:00..18:00'";
             return Err(time_error(message, hint));
         }

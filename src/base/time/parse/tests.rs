@@ -295,6 +295,10 @@ fn days_count_whole_and_times_as_they_are() {
     for typed in ["monday 18:00", "2027-01-03..2026-12-28", "soon", "jan 8..jan 4", "Jan 8-4", "wed 2-6pm"] {
         assert!(parser.range(typed).is_err(), "{typed}");
     }
+    for typed in ["tonight", "today 9:00"] {
+        let error = parser.range(typed).unwrap_err().message;
+        assert!(error.contains("a start time but no end"), "{error}");
+    }
 }
 
 #[test]

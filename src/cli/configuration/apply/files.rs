@@ -213,6 +213,10 @@ fn parse_as(text: &str, form: FileFormat) -> Result<Configuration, String> {
             toml_to_json(value)
         }
     };
+    // An empty YAML file means the same as an empty TOML file.
+    if value.is_null() && matches!(form, FileFormat::Yaml) {
+        return Ok(Configuration::default());
+    }
     from_json(&value)
 }
 
