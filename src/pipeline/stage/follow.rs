@@ -108,8 +108,12 @@ impl<S: Stage> Loop<S> {
     fn estimate_write_time(&self, entry: &Entry, read_at: Duration) -> Duration {
         let now = self.env.clock.monotonic();
         let decided_at = now.saturating_sub(self.env.clock.now().since(entry.at));
-        let append_time = self.read_latency.percentile(50) * READS_PER_APPEND;
-        (decided_at.max(read_at) + append_time).min(now)
+        (decided_at.max(read_at) + self.estimate_append_time()).min(now)
+    }
+
+    /// A standby server may not have appended anything since the store became slow, but it reads all the time.
+    fn estimate_append_time(&self) -> Duration {
+        self.read_latency.percentile(50) * READS_PER_APPEND
     }
 
     /// Records which work a local entry did; `state` is the state after it.
@@ -135,6 +139,10 @@ impl<S: Stage> Loop<S> {
                 });
             }
             self.ownership.record_local_work(duty, now);
+            // Any batch fires the timers that are due. The other processes then leave timers to this one.
+            if duty == WorkKind::Timers {
+                self.ownership.adopt(duty);
+            }
         }
         if trial && !self.ownership.is_unproven(WorkKind::Consuming) {
             self.sources.hint(|_| true);
@@ -239,7 +247,7 @@ impl<S: Stage> Loop<S> {
             last_choice: lane.last_choice,
             ..due(WorkKind::Lane(lane.name), lane.head)
         }));
-        let p99 = self.latency.percentile(99).max(*many.append_p99.borrow());
+        let p99 = self.latency.percentile(99).max(*many.append_p99.borrow()).max(self.estimate_append_time());
         let silent = many.dead_peers.all();
         let moment = TakeoverInput {
             // What others did since then is unknown, and with slow reads that is long ago.

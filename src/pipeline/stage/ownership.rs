@@ -142,6 +142,12 @@ impl Ownership {
         }
     }
 
+    /// Makes this process the owner, without a takeover.
+    pub(super) fn adopt(&mut self, duty: WorkKind) {
+        let post = self.work.entry(duty).or_default();
+        (post.owned, post.proven) = (true, true);
+    }
+
     /// Whether this process has taken the work over and not appended anything yet.
     pub(super) fn is_unproven(&self, duty: WorkKind) -> bool {
         self.takes_over_from(duty).is_some()

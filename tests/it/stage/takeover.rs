@@ -244,6 +244,21 @@ async fn a_timer_of_a_process_that_died_rings_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_process_that_fires_a_timer_with_other_work_fires_the_next_on_time() {
+    let world = Fixture::new(4, NoFaults);
+    let running = run(&world, 1).await;
+    world.feed(&["timer 10000", "timer 30000"]).await;
+    world.wait_until("both are armed", || running.state().timers.len() == 2).await;
+    let due: Vec<_> = running.state().timers.keys().copied().collect();
+    world.wait_until("the first is due", || world.clock.now() > due[0]).await;
+    world.feed(&["event 0"]).await;
+    world.wait_until("both have fired", || running.state().timers.is_empty()).await;
+    let late = world.clock.now().since(due[1]);
+    assert!(late < Duration::from_millis(100), "{late:?} late");
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_process_whose_clock_is_off_steps_in_last() {
     for seed in 0..5 {
         let world = Fixture::new(seed, NoFaults);
