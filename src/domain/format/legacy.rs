@@ -23,6 +23,9 @@ const RANKS: u16 = 4;
 /// The first format with facts for sent messages and forwarded events.
 const CONVERSATIONS: u16 = 6;
 
+/// The first format in which the webhooks of a quiet service skip the queue.
+const QUIET_SOURCES: u16 = 7;
+
 /// Applies what a fact of the incidents stage implied in an older format. Call it before the fact is applied.
 pub(crate) fn before_incidents_fact(state: &mut State, fact: &Fact) {
     if state.format >= CONVERSATIONS {
@@ -52,11 +55,13 @@ pub(crate) fn migrate_notify(state: &mut notify::state::State, format: u16) {
 }
 
 /// How facts of the notify stage affect its queues.
+#[derive(Clone, Copy)]
 pub(crate) struct QueueRules {
     /// Urgent notifications have their own bundling window, and can skip it.
     pub(crate) has_ranks: bool,
     pub(crate) has_hourly_limits: bool,
     pub(crate) awaits_delivery_reports: bool,
+    pub(crate) prefers_quiet_sources: bool,
     /// The bundling window after a phone call.
     pub(crate) call_window: Duration,
 }
@@ -68,6 +73,7 @@ impl QueueRules {
                 has_ranks: true,
                 has_hourly_limits: true,
                 awaits_delivery_reports: true,
+                prefers_quiet_sources: state.format >= QUIET_SOURCES,
                 call_window: CALL_WINDOW,
             }
         } else {
@@ -75,6 +81,7 @@ impl QueueRules {
                 has_ranks: false,
                 has_hourly_limits: false,
                 awaits_delivery_reports: false,
+                prefers_quiet_sources: false,
                 call_window: BUNDLE_WINDOW,
             }
         }

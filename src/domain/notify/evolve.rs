@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 
-use super::limits::{FIRST_PAGE_QUIET, REPORT_TIMEOUT};
+use super::limits::{FIRST_PAGE_QUIET, QUIET_SOURCE_PAUSE, REPORT_TIMEOUT};
 use super::queue::{
     Rank, end_expired, end_windows, insert, message_claimed, message_ended, message_failed, remove,
 };
@@ -14,6 +14,7 @@ use super::{Fact, NotificationId};
 use crate::format::legacy::{self, QueueRules};
 use crate::incident::{NotifyOutcome, PageId};
 use crate::incidents::fact::{PageContact, PageStep, UserPaged};
+use crate::user::Channel;
 
 pub fn evolve(state: &mut State, fact: &Fact) {
     match fact {
@@ -95,9 +96,14 @@ fn plan_check(state: &mut State, id: PageId, due: Option<Timestamp>) {
 
 fn page_planned(state: &mut State, paged: &UserPaged) {
     end_awaited_reports(state, paged.at);
+    let rules = QueueRules::of(state);
     // Without ranks, a reminder counts as the first page of its service.
-    let counts = !QueueRules::of(state).has_ranks || Rank::of(paged.purpose, paged.urgency) == Rank::Urgent;
-    let is_first = counts && first_of_source(state, paged);
+    let counts = !rules.has_ranks || Rank::of(paged.purpose, paged.urgency) == Rank::Urgent;
+    let previous = if counts { record_source(state, paged) } else { None };
+    let is_first = counts && previous.is_none();
+    let is_quiet = rules.prefers_quiet_sources
+        && counts
+        && previous.is_none_or(|at| paged.at.since(at) >= QUIET_SOURCE_PAUSE);
     let steps = u32::try_from(paged.steps.len()).unwrap_or(u32::MAX);
     let page = Page {
         number: paged.number,
@@ -122,7 +128,8 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
     state.by_incident.insert((paged.number, paged.page));
     state.counts.pages += 1;
     for (n, step) in (0..steps).zip(&paged.steps) {
-        let alone = goes_alone(state, paged, step, is_first);
+        let alone =
+            goes_alone(state, rules, paged, step, is_first) || (is_quiet && skips_queue(state, paged, step));
         let id = NotificationId::new(paged.page, n);
         state.counts.planned += 1;
         insert(state, id, message(&step.contact, step.due, paged.may_repeat, alone));
@@ -131,17 +138,26 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
 
 /// Whether a notification is sent at once and unbundled, whatever was sent before: the first page of a service in a while,
 /// and what is about no incident, since bundles list incidents.
-fn goes_alone(state: &State, paged: &UserPaged, step: &PageStep, is_first: bool) -> bool {
+fn goes_alone(state: &State, rules: QueueRules, paged: &UserPaged, step: &PageStep, is_first: bool) -> bool {
     let (channel, id) = (step.contact.channel, step.contact.id);
     let spec = channel.spec();
     if !spec.bundles || step.due > paged.at {
         return false;
     }
-    if !QueueRules::of(state).has_ranks {
+    if !rules.has_ranks {
         return is_first;
     }
     let is_free = !spec.rings && !state.is_limited((channel, id), paged.at);
     !paged.purpose.is_about_incident() || (is_first && is_free)
+}
+
+/// Whether a quiet service's notification goes before those that already wait for its contact method. Webhooks are not
+/// bundled, so a flood from another service would delay it.
+fn skips_queue(state: &State, paged: &UserPaged, step: &PageStep) -> bool {
+    let queue = state.queues.get(&(step.contact.channel, step.contact.id));
+    step.contact.channel == Channel::Webhook
+        && step.due <= paged.at
+        && queue.is_some_and(|queue| !queue.urgent.waiting.is_empty())
 }
 
 /// Whether a notification is sent early because a service's first page is stuck. Then no bundle delays it either.
@@ -151,11 +167,16 @@ fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification
     let mut others = state.pages.get(&id.page()).into_iter().flat_map(|page| page.open_ids(id.page()));
     QueueRules::of(state).has_ranks
         && is_free
-        && others.any(|id| state.notifications.get(&id).is_some_and(|it| it.alone))
+        && others.any(|id| {
+            state
+                .notifications
+                .get(&id)
+                .is_some_and(|other| other.alone && other.contact.channel.spec().bundles)
+        })
 }
 
-/// Whether the recipient had not been paged for the source lately. Records this page.
-fn first_of_source(state: &mut State, paged: &UserPaged) -> bool {
+/// Records a page. Returns when its source last paged the recipient, unless that was long ago.
+fn record_source(state: &mut State, paged: &UserPaged) -> Option<Timestamp> {
     let quiet_since = paged.at.minus(FIRST_PAGE_QUIET);
     while let Some(oldest) = state.last_paged_order.get_min().filter(|(at, _, _)| *at < quiet_since).copied()
     {
@@ -168,7 +189,7 @@ fn first_of_source(state: &mut State, paged: &UserPaged) -> bool {
         state.last_paged_order.remove(&(before, key.0, key.1));
     }
     state.last_paged_order.insert((paged.at, key.0, key.1));
-    before.is_none()
+    before
 }
 
 fn message(contact: &PageContact, due: Timestamp, may_repeat: bool, alone: bool) -> Notification {

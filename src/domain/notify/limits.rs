@@ -35,6 +35,9 @@ pub(crate) const LIMITED_URGENT_WINDOW: Duration = Duration::from_secs(300);
 /// A page is its service's first for a user if there was none for this long.
 pub(crate) const FIRST_PAGE_QUIET: Duration = Duration::from_secs(300);
 
+/// A service that has not paged a user for this long is not the cause of a queue of webhooks.
+pub(crate) const QUIET_SOURCE_PAUSE: Duration = Duration::from_secs(1);
+
 /// Maximum number of claimed notifications per contact method, on channels that do not bundle.
 pub(crate) const CONTACT_CLAIMS_MAX: u32 = 128;
 

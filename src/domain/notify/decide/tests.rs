@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 mod contact_tests;
+mod flood;
 mod properties;
 mod scripts;
 

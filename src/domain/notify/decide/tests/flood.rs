@@ -1,0 +1,27 @@
+//! The order of webhooks during a flood.
+
+use super::*;
+
+#[test]
+fn a_quiet_service_goes_before_a_flood_of_webhooks_to_the_same_user() {
+    let start = Timestamp::from_millis(1_767_225_600_000);
+    let page = |n: u64, after_ms: u64| {
+        let at = start.plus(Duration::from_millis(after_ms));
+        Input::Incidents(Said::UserPaged(Box::new(paged(n, at, &[(0, Channel::Webhook)], &[]))))
+    };
+    // Service 0 floods. Service 1 pages twice, and the second time it has been quiet for a second.
+    let mut inputs = vec![page(1, 0), page(10, 0), page(20, 600), page(30, 1_200), page(31, 1_200)];
+    inputs.push(Input::Capacity {
+        process: US,
+        channels: vec![(Channel::Webhook, 5)],
+        leaves: Arc::default(),
+    });
+    for (format, expected) in [(7, [10, 31, 1, 20, 30]), (6, [1, 10, 20, 30, 31])] {
+        let decision = step(&State { format, ..new_state() }, &inputs, start.plus(Duration::from_secs(2)));
+        let claimed = decision.facts.iter().filter_map(|fact| match fact {
+            Fact::NotificationsClaimed { ids, .. } => Some(ids[0].page().n()),
+            _ => None,
+        });
+        assert_eq!(claimed.collect::<Vec<_>>(), expected, "format {format}");
+    }
+}
