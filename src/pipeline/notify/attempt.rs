@@ -11,7 +11,7 @@ use pd_domain::notify::limits::PROVIDER_TIMEOUT_MAX;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::compose::{self, MessageContext, Recheck};
-use super::events::EventLoader;
+use super::events::{self, EventLoader};
 use super::send_capacity::SendPermit;
 use super::sender::{Claim, Deps};
 use super::transport::{self, Addressee, Message, Transport};
@@ -37,6 +37,8 @@ pub(super) struct ClaimResult {
     pub(super) outcomes: Vec<(Vec<NotificationId>, AttemptOutcome)>,
     /// The destination whose circuit breaker learns from the outcomes.
     pub(super) destination: Option<String>,
+    /// Whether this process was suspended during the attempt. A timeout then says nothing about the destination.
+    pub(super) was_suspended: bool,
     /// Held until the outcome of a retry is known.
     pub(super) retry: Option<RetryPermit>,
 }
@@ -45,7 +47,7 @@ impl ClaimResult {
     /// One outcome for the whole claim, without a provider.
     pub(super) fn without_sending(claim: Claim, permit: SendPermit, outcome: AttemptOutcome) -> Self {
         let outcomes = vec![(claim.ids().collect(), outcome)];
-        Self { claim, permit, outcomes, destination: None, retry: None }
+        Self { claim, permit, outcomes, destination: None, was_suspended: false, retry: None }
     }
 }
 
@@ -59,16 +61,37 @@ pub(super) async fn wait_until_known(claim: &Claim, deps: &Deps) -> bool {
     within(&*deps.clock, time_left(claim, deps), known).await.is_some()
 }
 
+pub(super) struct Attempted {
+    pub(super) outcomes: Vec<(Vec<NotificationId>, AttemptOutcome)>,
+    pub(super) was_suspended: bool,
+}
+
 pub(super) async fn attempt(
     claim: &Claim,
     deps: &Deps,
     transport: &dyn Transport,
     queues: Queues,
     events: &EventLoader,
-) -> Vec<(Vec<NotificationId>, AttemptOutcome)> {
+) -> Attempted {
     let Some(_turn) = turn(claim, deps, queues).await else {
-        return vec![(claim.ids().collect(), deadline_passed())];
+        return Attempted {
+            outcomes: vec![(claim.ids().collect(), deadline_passed())],
+            was_suspended: false,
+        };
     };
+    let began = deps.clock.monotonic();
+    let outcomes = compose_and_send(claim, deps, transport, events).await;
+    // No attempt outlasts its timeouts, unless the process itself was not running.
+    let longest = events::WAIT_MAX + send_timeout(transport) + GRACE;
+    Attempted { outcomes, was_suspended: deps.clock.monotonic().saturating_sub(began) > longest }
+}
+
+async fn compose_and_send(
+    claim: &Claim,
+    deps: &Deps,
+    transport: &dyn Transport,
+    events: &EventLoader,
+) -> Vec<(Vec<NotificationId>, AttemptOutcome)> {
     let state = (deps.incidents)();
     let Recheck { needed, not_needed } = compose::recheck(&state, claim);
     let not_needed = not_needed.into_iter().map(|(reason, ids)| (ids, AttemptOutcome::NotNeeded { reason }));
@@ -116,7 +139,7 @@ async fn send(message: &Message, claim: &Claim, deps: &Deps, transport: &dyn Tra
     if time_left(claim, deps).is_zero() {
         return deadline_passed();
     }
-    let limit = transport.timeout().saturating_add(GRACE).min(PROVIDER_TIMEOUT_MAX);
+    let limit = send_timeout(transport);
     match within(&*deps.clock, limit, transport.send(message)).await {
         Some(outcome) => outcome.into(),
         None => {
@@ -124,6 +147,10 @@ async fn send(message: &Message, claim: &Claim, deps: &Deps, transport: &dyn Tra
             AttemptOutcome::Unknown { reason: Arc::from(reason) }
         }
     }
+}
+
+fn send_timeout(transport: &dyn Transport) -> Duration {
+    transport.timeout().saturating_add(GRACE).min(PROVIDER_TIMEOUT_MAX)
 }
 
 /// Time left to start sending: by the wall clock, by which other processes judge the claim, and by monotonic time in

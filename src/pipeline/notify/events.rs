@@ -17,7 +17,7 @@ use super::transport::AboutIncident;
 use crate::door::RawEvents;
 
 /// How long a message waits for its events.
-const WAIT_MAX: Duration = Duration::from_secs(1);
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(1);
 /// How long no message waits for events after a timeout.
 const PAUSE_AFTER_TIMEOUT: Duration = Duration::from_secs(30);
 const PER_INCIDENT_MAX: usize = 5;

@@ -30,7 +30,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::attempt::{self, ClaimResult, Queues};
+use super::attempt::{self, Attempted, ClaimResult, Queues};
 use super::breaker::Breaker;
 use super::compose::{self, Links};
 use super::events::EventLoader;
@@ -341,8 +341,16 @@ impl Task {
         };
         let events = Arc::clone(&self.events);
         self.attempts.spawn(async move {
-            let outcomes = attempt::attempt(&claim, &deps, &*transport, queues, &events).await;
-            Step::Done(ClaimResult { claim, permit, outcomes, destination: Some(destination), retry })
+            let Attempted { outcomes, was_suspended } =
+                attempt::attempt(&claim, &deps, &*transport, queues, &events).await;
+            Step::Done(ClaimResult {
+                claim,
+                permit,
+                outcomes,
+                destination: Some(destination),
+                was_suspended,
+                retry,
+            })
         });
         None
     }
@@ -373,10 +381,10 @@ impl Task {
     }
 
     async fn finish(&mut self, done: ClaimResult, outcomes: &mpsc::Sender<Input>) {
-        let ClaimResult { claim, permit, outcomes: results, destination, retry } = done;
+        let ClaimResult { claim, permit, outcomes: results, destination, was_suspended, retry } = done;
         let channel = claim.contact.channel;
         if let Some(destination) = destination {
-            self.note_circuit((channel, destination), &results);
+            self.note_circuit((channel, destination), &results, was_suspended);
         }
         drop(retry);
         // Before the outcomes, so that the stage, which they wake, sees the free capacity.
@@ -393,7 +401,12 @@ impl Task {
         }
     }
 
-    fn note_circuit(&mut self, key: (Channel, String), results: &[(Vec<NotificationId>, AttemptOutcome)]) {
+    fn note_circuit(
+        &mut self,
+        key: (Channel, String),
+        results: &[(Vec<NotificationId>, AttemptOutcome)],
+        was_suspended: bool,
+    ) {
         let now = self.deps.clock.monotonic();
         let budget = self.budgets.entry(key.0).or_default();
         for (_, outcome) in results {
@@ -415,7 +428,7 @@ impl Task {
         });
         let silent =
             asked.clone().any(|o| matches!(o, AttemptOutcome::Retry { .. } | AttemptOutcome::Unknown { .. }));
-        match (answered, silent) {
+        match (answered, silent && !was_suspended) {
             (true, _) => circuit.succeeded(),
             (false, true) => circuit.failed(now),
             (false, false) => circuit.not_sent(now),

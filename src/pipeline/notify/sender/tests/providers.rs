@@ -1,4 +1,4 @@
-//! Several providers of one channel, of which one hangs.
+//! Providers that hang, or only seem to.
 
 use super::*;
 
@@ -59,5 +59,27 @@ async fn a_gateway_that_hangs_takes_neither_the_sends_nor_the_claims_of_another(
         assert_eq!(bench.state.claims.len(), 16, "{pages_per_decision}");
         let next = bench.sender.next_claim(&bench.state, Channel::Gateway, &BTreeSet::new());
         assert_eq!(next, None, "the stage would decide again and again");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn timeouts_while_this_process_is_suspended_do_not_open_the_circuit() {
+    for (suspended_for, expected) in [(20, 3), (0, 0)] {
+        let requests = AtomicUsize::new(0);
+        let answer = move |_: &Message| {
+            if requests.fetch_add(1, SeqCst) < 6 { after(1_000, refused()) } else { after(10, sent()) }
+        };
+        let mut bench = Bench::new(&[fake(Channel::Webhook, Box::new(answer))]);
+        bench.page(6, &[Channel::Webhook]);
+        bench.turn();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        tokio::time::advance(Duration::from_secs(suspended_for)).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+
+        bench.page(9, &[Channel::Webhook]);
+        bench.inputs.drain(..6);
+        bench.turn();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        assert_eq!(bench.counts(Channel::Webhook).sent.min(3), expected, "{suspended_for} s");
     }
 }
