@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use pd_base::kind::Kind;
 use pd_pipeline::keyring::hex;
 use pd_wire::configuration::{self, Change, Configuration, Field};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
 /// Lists that are shown as a whole, on one line.
@@ -24,7 +24,7 @@ pub(crate) fn changes(before: &Configuration, after: &Configuration) -> Vec<Chan
     let kinds = || configuration::kinds().filter_map(|(kind, key)| Some((kind, key?)));
     let objects = |kind: Kind, key| {
         let list = kind.names().plural;
-        (by_name(&before[list], key), by_name(&after[list], key))
+        (by_name(&before[list], &after[list], key), by_name(&after[list], &before[list], key))
     };
     let mut changes = Vec::new();
     for (kind, key) in kinds() {
@@ -49,7 +49,14 @@ pub(crate) fn changes(before: &Configuration, after: &Configuration) -> Vec<Chan
     for (kind, key) in kinds().rev() {
         let (old, new) = objects(kind, key);
         let removed = old.iter().filter(|(folded, _)| !new.contains_key(*folded));
-        changes.extend(removed.map(|(_, (name, _))| change("remove", kind.names().label, name, Vec::new())));
+        for (_, (name, value)) in removed {
+            // A number does not tell which of several objects with one name is meant.
+            let mut fields = Vec::new();
+            if value[key] != **name {
+                compare("", Some(value), Some(&Value::Object(Map::new())), &mut fields);
+            }
+            changes.push(change("remove", kind.names().label, name, fields));
+        }
     }
     changes
 }
@@ -78,16 +85,23 @@ fn change(action: &str, kind: &str, name: &str, fields: Vec<Field>) -> Change {
 /// An object, with its name for people.
 type Named<'a> = (String, &'a Value);
 
-/// Objects by their name regardless of case; further ones with the same name are numbered.
-fn by_name<'a>(list: &'a Value, key: &str) -> BTreeMap<String, Named<'a>> {
-    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
-    let mut found = BTreeMap::new();
+/// Objects by their name regardless of case; further ones with the same name are numbered. Among those, the objects that are
+/// unchanged in the `other` list come first, so that they get the same numbers in both.
+fn by_name<'a>(list: &'a Value, other: &Value, key: &str) -> BTreeMap<String, Named<'a>> {
+    let name_of = |item: &'a Value| item[key].as_str().unwrap_or_default();
+    let mut groups: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
     for item in list.as_array().into_iter().flatten() {
-        let name = item[key].as_str().unwrap_or_default();
-        let count = seen.entry(name.to_lowercase()).or_default();
-        *count += 1;
-        let suffix = if *count == 1 { String::new() } else { format!(" ({count})") };
-        found.insert(format!("{}{suffix}", name.to_lowercase()), (format!("{name}{suffix}"), item));
+        groups.entry(name_of(item).to_lowercase()).or_default().push(item);
+    }
+    let mut found = BTreeMap::new();
+    for (folded, mut group) in groups {
+        if group.len() > 1 {
+            group.sort_by_cached_key(|item| !other.as_array().is_some_and(|others| others.contains(item)));
+        }
+        for (count, item) in (1..).zip(group) {
+            let suffix = if count == 1 { String::new() } else { format!(" ({count})") };
+            found.insert(format!("{folded}{suffix}"), (format!("{}{suffix}", name_of(item)), item));
+        }
     }
     found
 }

@@ -315,6 +315,11 @@ fn objects_that_share_a_description_keep_their_ids() {
         apply(&days, &[]);
         assert_eq!(objects(), created, "{days:?}");
     }
+    for (kept, removed) in [([2, 3], 1), ([1, 3], 2), ([1, 2], 3)] {
+        let plan = apply(&kept, &["--prune", "--dry-run"]);
+        assert!(plan.contains("0 to change, 2 to remove"), "{plan}");
+        assert!(plan.contains(&format!("2099-01-0{removed}T01:00")), "{plan}");
+    }
     apply(&[3, 1], &["--prune", "--yes"]);
     for (left, created) in objects().iter().zip(&created) {
         assert!(left.len() == 2 && left.iter().all(|object| created.contains(object)), "{left:?}");
