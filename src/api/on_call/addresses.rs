@@ -37,7 +37,28 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>, rules: &Ad
             format!("forward {}: {why}", it.name),
         ))
     });
-    users.flat_map(|user| of(user)).chain(unanswered_tests(view)).chain(teams).chain(forwards).collect()
+    users
+        .flat_map(|user| of(user))
+        .chain(unanswered_tests(view))
+        .chain(teams)
+        .chain(forwards)
+        .chain(blocked_subscriptions(view, rules))
+        .collect()
+}
+
+fn blocked_subscriptions(view: &View<'_>, rules: &AddressRules) -> Vec<Finding> {
+    let blocked = view.state.webhooks.values().filter_map(|subscription| {
+        let endpoint = &subscription.endpoint;
+        let url = view.keyring.open(&endpoint.key, &endpoint.address).ok().filter(|_| endpoint.active)?;
+        let reason = rules.blocked_reason(Channel::Subscription, &url)?;
+        Some(finding(
+            None,
+            "address_unusable",
+            WARNING,
+            format!("webhook subscription {}: {reason}", subscription.id),
+        ))
+    });
+    blocked.collect()
 }
 
 /// Users who have not answered the test page before their shift: a problem once it has begun.
@@ -186,12 +207,12 @@ fn time_zone(view: &View<'_>, user: &User) -> Option<Finding> {
     Some(finding(view.reference(user.id), "time_zone_unknown", WARNING, summary))
 }
 
-fn finding(subject: Reference, kind: &str, severity: &str, summary: String) -> Finding {
+fn finding(subject: impl Into<Option<Reference>>, kind: &str, severity: &str, summary: String) -> Finding {
     Finding {
         severity: severity.to_owned(),
         kind: kind.to_owned(),
         summary,
-        subject: Some(subject),
+        subject: subject.into(),
         level: None,
         urgencies: ["high", "low"].map(str::to_owned).to_vec(),
         always: true,

@@ -141,7 +141,7 @@ impl Error {
                  use an empty store"
             }
             Self::ProcessesRunning { .. } => {
-                "stop these servers and wait a minute, or skip the wait with `pd store copy --force`"
+                "stop these servers and wait a minute; only `pd store copy` can skip the wait, with --force"
             }
             Self::HoldsData(_) => {
                 "use `pd restore --replace` to back it up to the data directory and then replace it"

@@ -172,4 +172,7 @@ fn a_webhook_that_the_server_may_not_reach_is_reported_before_any_page() {
     let found = findings(&rig, "address_unusable");
     assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.webhook]"), "{found:?}");
     assert_eq!(rig.pd(&["check"]).status.code(), Some(9));
+    rig.ok(&["webhook", "create", "http://127.0.0.1:9/events"]);
+    let found = findings(&rig, "address_unusable");
+    assert!(found.len() == 2 && found[1].starts_with("webhook subscription"), "{found:?}");
 }
