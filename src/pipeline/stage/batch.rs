@@ -20,6 +20,9 @@ use super::{Body, Error, FORMAT, Lanes, Loop, Stage, WorkKind};
 /// Pause before due timers that led to no fact are decided again.
 const FRUITLESS_PAUSE: Duration = Duration::from_millis(50);
 
+/// The facts of a batch, and the state after them.
+type Decided<S> = (Vec<<S as Stage>::Fact>, <S as Stage>::State);
+
 pub(super) enum BatchResult {
     /// Something was appended or applied.
     Progress,
@@ -131,11 +134,7 @@ impl<S: Stage> Loop<S> {
     }
 
     /// Runs the rules. The error describes their panic.
-    fn decide(
-        &mut self,
-        batch: &Batch<S::Input>,
-        now: Timestamp,
-    ) -> Result<(Vec<S::Fact>, S::State), Arc<str>> {
+    fn decide(&mut self, batch: &Batch<S::Input>, now: Timestamp) -> Result<Decided<S>, Arc<str>> {
         let alone = batch.positions.len() == 1 && self.poison.is_suspected(&batch.positions[0]);
         self.crash_marker.begin(&last_positions(batch.positions_in_order()), alone);
         self.settings.watchdog.begin(self.env.clock.monotonic());
