@@ -23,8 +23,8 @@ const THROTTLE_FOR: Duration = Duration::from_secs(10);
 /// With more candidates for overtaking, the backlog comes from a slow store rather than a flood.
 const THROTTLE_CANDIDATES_MAX: usize = 64;
 
-/// Keeps batches small while quiet keys overtake a flood. Otherwise their pages wait behind the flood's in the send
-/// queue, where nothing overtakes. It is off at other times, because a slow store needs large batches to keep up.
+/// Keeps batches small while quiet keys overtake a flood. Otherwise their pages wait behind the flood's claimed
+/// notifications, which are sent in order. It is off at other times, because a slow store needs large batches to keep up.
 #[derive(Default)]
 pub(super) struct BatchThrottle {
     /// In monotonic time.
