@@ -108,7 +108,8 @@ pub struct Stage {
     pub position: u64,
     /// The age of the oldest pending work in seconds, or 0 if nothing is pending.
     pub oldest_undone_seconds: f64,
-    /// The number of events, commands and other inputs that the stage has read but not yet processed.
+    /// The number of events, commands and other inputs that the stage has read but not yet processed. For `notify`,
+    /// this includes notifications that are queued behind a slow receiver.
     pub backlog: u64,
     /// Whether this server is actively running the stage, as opposed to only replicating its state.
     pub working: bool,

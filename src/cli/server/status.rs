@@ -218,11 +218,11 @@ fn stage_line(stage: &Stage) -> String {
     }
     let role = if stage.working { "active" } else { "standby" };
     let oldest = stage.oldest_undone_seconds;
-    let waiting = stage.backlog;
-    let backlog = if oldest > 0.0 {
-        format!("{waiting} pending, oldest {oldest:.1}s")
-    } else {
-        "up to date".to_owned()
+    let backlog = match (oldest > 0.0, stage.backlog) {
+        (false, _) => "up to date".to_owned(),
+        // Timers and the inputs of another server are not counted.
+        (true, 0) => format!("oldest pending {oldest:.1}s"),
+        (true, count) => format!("{count} pending, oldest {oldest:.1}s"),
     };
     format!("stage {name}: {role} at position {}, {backlog}", stage.position)
 }

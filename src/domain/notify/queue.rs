@@ -105,6 +105,11 @@ impl ContactQueue {
         self.urgent.window_end > Some(now.plus(longest + CLOCK_SKEW_MAX))
     }
 
+    /// Whether nothing more can be claimed until the receiver responds.
+    fn is_full(&self, channel: Channel) -> bool {
+        !channel.spec().bundles && self.claimed >= CONTACT_CLAIMS_MAX
+    }
+
     /// Whether it can be removed.
     fn is_idle(&self) -> bool {
         let is_idle = |queue: &RankQueue| {
@@ -125,6 +130,32 @@ impl RankQueue {
 
     fn set(&mut self, alone: bool) -> &mut OrdSet<(Timestamp, NotificationId)> {
         if alone { &mut self.alone } else { &mut self.waiting }
+    }
+}
+
+/// Notifications that are due, but wait because their contact method has too many in flight.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ReceiverBacklog {
+    pub notifications: usize,
+    pub oldest_due: Timestamp,
+}
+
+impl State {
+    /// The backlog behind slow receivers, which [`State::ready`] leaves out. Its cost grows with the backlog.
+    pub fn receiver_backlog(&self, now: Timestamp) -> Option<ReceiverBacklog> {
+        let due_times = self
+            .queues
+            .iter()
+            .filter(|((channel, _), queue)| queue.is_full(*channel))
+            .flat_map(|(_, queue)| [&queue.urgent, &queue.ordinary])
+            .flat_map(|queue| [&queue.alone, &queue.waiting])
+            .flat_map(|planned| planned.iter().map(|(due, _)| *due).take_while(|due| *due <= now));
+        let mut backlog = ReceiverBacklog { notifications: 0, oldest_due: now };
+        for due in due_times {
+            backlog.notifications += 1;
+            backlog.oldest_due = backlog.oldest_due.min(due);
+        }
+        (backlog.notifications > 0).then_some(backlog)
     }
 }
 
@@ -280,7 +311,7 @@ fn update(state: &mut State, id: ContactQueueId, change: impl FnOnce(&mut Contac
     let (channel, contact) = id;
     let queue = state.queues.entry(id).or_default();
     change(queue);
-    let is_full = !channel.spec().bundles && queue.claimed >= CONTACT_CLAIMS_MAX;
+    let is_full = queue.is_full(channel);
     for rank in [Rank::Urgent, Rank::Ordinary] {
         let of_rank = queue.of_mut(rank);
         let after = of_rank.first().filter(|_| !is_full).map(|(at, _)| at);

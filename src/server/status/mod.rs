@@ -86,10 +86,8 @@ pub(super) struct StatusSources {
 impl StatusSources {
     pub(super) fn process_status(&self) -> Process {
         let now = self.clock.now();
-        let stages = vec![
-            stage_status("incidents", &self.incidents.status.borrow(), now),
-            stage_status("notify", &self.notify.status.borrow(), now),
-        ];
+        let stages =
+            vec![stage_status("incidents", &self.incidents.status.borrow(), now), self.notify_status(now)];
         let closed = self.intake_problem.borrow().clone();
         let health = self.health();
         let late = stages.iter().filter(|stage| stage.oldest_undone_seconds > OVERDUE_SECONDS);
@@ -142,6 +140,18 @@ impl StatusSources {
             safeguards: Some(self.safeguards()),
             buffer: self.buffer.as_ref().map(Buffer::status),
         }
+    }
+
+    /// Includes the backlog behind slow receivers. Readiness does not, because the server still pages everyone else.
+    fn notify_status(&self, now: Timestamp) -> Stage {
+        let mut stage = stage_status("notify", &self.notify.status.borrow(), now);
+        let state = Arc::clone(&self.notify.state.borrow());
+        if let Some(backlog) = state.receiver_backlog(now) {
+            let age = now.since(backlog.oldest_due).as_secs_f64();
+            stage.oldest_undone_seconds = stage.oldest_undone_seconds.max(age);
+            stage.backlog += backlog.notifications as u64;
+        }
+        stage
     }
 
     fn safeguards(&self) -> Safeguards {

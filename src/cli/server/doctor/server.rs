@@ -19,6 +19,9 @@ use crate::session::Session;
 
 /// A larger difference shows wrong times, and pages count as overdue.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(2);
+
+/// Pending work that is older than this is a backlog. A takeover or a short burst stays below it.
+const BACKLOG_SECONDS: f64 = 5.0;
 /// A slower answer is noticeable.
 const SLOW_ANSWER: Duration = Duration::from_secs(1);
 /// Older work is overdue, in seconds.
@@ -350,10 +353,12 @@ fn stage(stage: &Stage) -> Option<Finding> {
         ));
     }
     let oldest = stage.oldest_undone_seconds;
-    (oldest > OVERDUE_SECONDS).then(|| {
-        let says = format!("processing is delayed ({name}): the oldest pending item is {oldest:.0} s old");
-        Finding::fail("work", says, "run `pd status` to see the backlog and the state of the store")
-    })
+    let problem = format!("processing is delayed ({name}): the oldest pending item is {oldest:.0} s old");
+    let advice = "run `pd status` to see the backlog and the state of the store";
+    if oldest > OVERDUE_SECONDS {
+        return Some(Finding::fail("work", problem, advice));
+    }
+    (oldest > BACKLOG_SECONDS).then(|| Finding::warn("work", problem, advice))
 }
 
 fn store(store: &Store) -> Finding {

@@ -21,6 +21,15 @@ fn a_server_that_is_well_is_fine() {
 }
 
 #[test]
+fn a_backlog_is_a_warning_before_it_is_overdue() {
+    let status = json!({"ready": true, "stages": [{"name": "notify", "oldest_undone_seconds": 12.0}]});
+    assert_eq!(
+        states(&status_findings(&read(&status).unwrap())),
+        [("ready", State::Ok), ("work", State::Warn)]
+    );
+}
+
+#[test]
 fn everything_that_the_server_complains_of_is_told() {
     let status = json!({"ready": false, "why_not": ["the disk is full"], "hints": ["the clock is off"],
         "stages": [{"name": "notify", "oldest_undone_seconds": 61.0}, {"name": "incidents", "stopped": "because"}],

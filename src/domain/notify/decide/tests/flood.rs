@@ -1,4 +1,4 @@
-//! The order of webhooks during a flood.
+//! The order and backlog of webhooks during a flood.
 
 use super::*;
 
@@ -23,5 +23,25 @@ fn a_quiet_service_goes_before_a_flood_of_webhooks_to_the_same_user() {
             _ => None,
         });
         assert_eq!(claimed.collect::<Vec<_>>(), expected, "format {format}");
+    }
+}
+
+#[test]
+fn notifications_behind_a_slow_receiver_count_as_backlog() {
+    let start = Timestamp::from_millis(1_767_225_600_000);
+    let in_flight = crate::notify::limits::CONTACT_CLAIMS_MAX as usize;
+    for (pages, expected) in [(in_flight, None), (in_flight + 7, Some((7, start)))] {
+        let page = |n: usize| {
+            Input::Incidents(Said::UserPaged(Box::new(paged(n as u64, start, &[(0, Channel::Webhook)], &[]))))
+        };
+        let mut inputs: Vec<_> = (1..=pages).map(page).collect();
+        inputs.push(Input::Capacity {
+            process: US,
+            channels: vec![(Channel::Webhook, pages)],
+            leaves: Arc::default(),
+        });
+        let state = step(&new_state(), &inputs, start).state;
+        let backlog = state.receiver_backlog(start.plus(Duration::from_secs(3)));
+        assert_eq!(backlog.map(|backlog| (backlog.notifications, backlog.oldest_due)), expected);
     }
 }
