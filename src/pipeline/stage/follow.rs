@@ -174,6 +174,7 @@ impl<S: Stage> Loop<S> {
     pub(super) async fn read_sources(&mut self) -> Result<(), Error> {
         let world = self.env.clone();
         let read = if self.ownership.owns(WorkKind::Consuming) {
+            self.remote_backlog_since = None;
             self.sources.refill(&self.stage, |log| world.store(log)).await
         } else {
             let Sharing::Shared(many) = &self.settings.sharing else { return Ok(()) };
@@ -185,6 +186,10 @@ impl<S: Stage> Loop<S> {
             let checked = self.sources.check_for_work(&self.stage, |log| world.store(log)).await;
             if matches!(checked, Ok(None)) {
                 self.successful_checks = [self.successful_checks[1], now];
+                // Each entry of the active process discards what this check read, so the status needs its own copy.
+                let is_late =
+                    |accepted_at: &Timestamp| world.clock.now().since(*accepted_at) >= many.check_interval;
+                self.remote_backlog_since = self.sources.oldest().filter(is_late);
             }
             checked
         };

@@ -39,7 +39,7 @@ impl<S: Stage> Loop<S> {
         let lanes = self.stage.waiting_since(&self.replica.state);
         let timers = self.stage.next_due(&self.replica.state);
         let overdue = lanes.into_iter().chain(timers).min().filter(|due| *due < now);
-        let oldest = [self.sources.oldest(), overdue].into_iter().flatten().min();
+        let oldest = [self.sources.oldest(), self.remote_backlog_since, overdue].into_iter().flatten().min();
         let (next, waiting) = (self.replica.next, self.sources.waiting());
         let works_on = (!self.ownership.is_alone()).then(|| self.ownership.owned());
         self.status.send_if_modified(|status| {

@@ -75,6 +75,8 @@ pub struct Loop<S: Stage> {
     pub(super) sources_checked_at: Option<Duration>,
     /// When the latest two successful checks began. Work that the latest one found has arrived since the earlier one.
     pub(super) successful_checks: [Duration; 2],
+    /// When the oldest input was accepted, if the latest check found another process behind on it.
+    pub(super) remote_backlog_since: Option<Timestamp>,
     polled_at: Duration,
     checked_at: Duration,
     /// Whether the last failure was a read.
@@ -168,6 +170,7 @@ impl<S: Stage> Loop<S> {
             known_until: Duration::ZERO,
             sources_checked_at: None,
             successful_checks: [world.clock.monotonic(); 2],
+            remote_backlog_since: None,
             polled_at: world.clock.monotonic(),
             read_failed: false,
             follow_failed: false,

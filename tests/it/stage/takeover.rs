@@ -12,7 +12,7 @@ use pd_store::journal::{JournalName, JournalStore as _, SEGMENT_SLOTS, Seq};
 use tokio::sync::watch;
 
 use super::counting_stage::CountingStage;
-use super::fixture::{Fixture, Running, SENDER, eager_settings};
+use super::fixture::{Fixture, Running, SENDER, eager_settings, is_own_append};
 
 /// Another process takes the work over within this time.
 pub(super) const TAKEOVER: Duration = Duration::from_secs(7);
@@ -133,6 +133,30 @@ async fn idle_processes_read_at_a_constant_rate_and_write_nothing() {
     for (_, running) in all {
         running.stop().await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_standby_reports_the_backlog_of_the_active_process() {
+    let slow =
+        |op: &Op| if is_own_append(op) { Fault::Stall(Duration::from_millis(100)) } else { Fault::None };
+    let world = Fixture::new(12, slow);
+    let one_at_a_time = Settings { batch_max: 1, ..shared_settings(PeerSettings::default()) };
+    let active = world.run_with(1, one_at_a_time, || Box::new(NoCrashMarker)).await.unwrap();
+    let names: Vec<_> = (0..200).map(|n| format!("event {n}")).collect();
+    world.feed(&names).await;
+    world.wait_until("processing has begun", || active.counted() > 0).await;
+    let standby = run(&world, 2).await;
+    world.clock.sleep(Duration::from_secs(2)).await;
+
+    let oldest_pending = || standby.handle.status.borrow().oldest_pending;
+    while active.counted() < names.len() {
+        assert!(oldest_pending().is_some(), "after {} events", active.counted());
+        world.clock.sleep(Duration::from_millis(70)).await;
+    }
+    world.clock.sleep(Duration::from_secs(2)).await;
+    assert_eq!((oldest_pending(), standby.appends()), (None, 0));
+    active.stop().await;
+    standby.stop().await;
 }
 
 #[tokio::test(start_paused = true)]

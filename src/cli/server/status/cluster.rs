@@ -50,8 +50,10 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
     let report_age = Timestamp::parse(&report.told_at)
         .filter(|_| !is_this)
         .map_or(0.0, |at| status.time().since(at).as_secs_f64());
+    // A server that crashed, or one before 0.4.0 that stopped, keeps its last state until it has missed several reports.
+    let as_of = if is_this { String::new() } else { format!(" as of {report_age:.0}s ago") };
     let mut out = format!(
-        "process {}{this}: {state}; pd {}, started {}\n",
+        "process {}{this}: {state}{as_of}; pd {}, started {}\n",
         escape(&process.node),
         escape(&process.version),
         moment.phrase(&process.started_at),
