@@ -63,10 +63,12 @@ fn check_address(text: &str) -> Result<String, AddressError> {
 struct Teams(Receivers);
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
-    Connection::direct(
-        Receivers::new(Channel::Teams, settings.clone(), &deps.settings.proxy, Arc::clone(deps.clock))
-            .map(Teams),
-    )
+    let receivers =
+        Receivers::new(Channel::Teams, settings.clone(), &deps.settings.proxy, Arc::clone(deps.clock));
+    Ok(Connection {
+        policy: Some(settings.policy(Channel::Teams)),
+        ..Connection::direct(receivers.map(Teams))?
+    })
 }
 
 impl Transport for Teams {

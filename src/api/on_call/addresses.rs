@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use pd_base::encoding::shell_quote;
 use pd_base::zone::Zone;
-use pd_channels::AddressRules;
+use pd_domain::subscriber::Endpoint;
 use pd_domain::team_channel::TeamChannel;
 use pd_domain::user::{Channel, ContactMethod, User};
 use pd_wire::rest::analysis::Finding;
@@ -20,21 +20,22 @@ const REASONS_MAX: usize = 5;
 /// Findings for contact methods and time zones that must be corrected. They leave out the addresses, because not every
 /// user who may run the check may see them. Contact methods outside `channels` are skipped: nothing is sent by them
 /// yet.
-pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>, rules: &AddressRules) -> Vec<Finding> {
+pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Finding> {
     let users = view.state.users.values();
     let of = |user| {
-        let found = methods(view, user, channels, rules).into_iter().chain(all_failed(view, user, channels));
+        let found = methods(view, user, channels).into_iter().chain(all_failed(view, user, channels));
         let found = found.chain(opted_out(view, user, channels));
         found.chain(unverified(view, user, channels)).chain(time_zone(view, user)).collect::<Vec<_>>()
     };
     let teams = view.state.team_channels.values().filter_map(|team| team_channel(view, team, channels));
-    let forwards = view.state.forwards.values().filter_map(|it| {
-        let why = crate::services::forwards::problem(view, it)?;
+    let forwards = view.state.forwards.values().filter_map(|forward| {
+        let why = crate::services::forwards::problem(view, forward)
+            .or_else(|| blocked_reason(view, Channel::Webhook, &forward.endpoint))?;
         Some(finding(
-            view.reference(it.service),
+            view.reference(forward.service),
             "forward_fails",
             WARNING,
-            format!("forward {}: {why}", it.name),
+            format!("forward {}: {why}", forward.name),
         ))
     });
     users
@@ -42,15 +43,19 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>, rules: &Ad
         .chain(unanswered_tests(view))
         .chain(teams)
         .chain(forwards)
-        .chain(blocked_subscriptions(view, rules))
+        .chain(blocked_subscriptions(view))
         .collect()
 }
 
-fn blocked_subscriptions(view: &View<'_>, rules: &AddressRules) -> Vec<Finding> {
+/// Why the server would not connect to an active endpoint.
+fn blocked_reason(view: &View<'_>, channel: Channel, endpoint: &Endpoint) -> Option<String> {
+    let url = view.keyring.open(&endpoint.key, &endpoint.address).ok().filter(|_| endpoint.active)?;
+    view.address_rules.blocked_reason(channel, &url)
+}
+
+fn blocked_subscriptions(view: &View<'_>) -> Vec<Finding> {
     let blocked = view.state.webhooks.values().filter_map(|subscription| {
-        let endpoint = &subscription.endpoint;
-        let url = view.keyring.open(&endpoint.key, &endpoint.address).ok().filter(|_| endpoint.active)?;
-        let reason = rules.blocked_reason(Channel::Subscription, &url)?;
+        let reason = blocked_reason(view, Channel::Subscription, &subscription.endpoint)?;
         Some(finding(
             None,
             "address_unusable",
@@ -82,7 +87,9 @@ fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + '
 
 /// Only a warning: nobody relies on a post to be woken.
 fn team_channel(view: &View<'_>, team: &TeamChannel, channels: &BTreeSet<Channel>) -> Option<Finding> {
-    let why = if channels.contains(&team.channel) {
+    let why = if let Some(reason) = blocked_reason(view, team.channel, &team.endpoint) {
+        reason
+    } else if channels.contains(&team.channel) {
         let failure = team.health.failure.as_ref().filter(|_| !team.health.is_unconfirmed)?;
         format!(
             "the last post failed: {failure}; fix the problem, then run `pd channel test {}`",
@@ -171,9 +178,9 @@ fn unverified(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
         .then(|| finding(view.reference(user.id), "contact_method_unverified", WARNING, summary))
 }
 
-fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>, rules: &AddressRules) -> Vec<Finding> {
+fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Finding> {
     let found = user.contact_methods.iter().filter_map(|method| {
-        let why = wrong(view, user, method, rules)?;
+        let why = wrong(view, user, method)?;
         let summary = format!(
             "user {}: cannot send to contact method {} ({}): {why}",
             user.name,
@@ -187,7 +194,8 @@ fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>, rules: &A
 }
 
 /// Why nothing can be sent there, and what to do.
-fn wrong(view: &View<'_>, user: &User, method: &ContactMethod, rules: &AddressRules) -> Option<String> {
+fn wrong(view: &View<'_>, user: &User, method: &ContactMethod) -> Option<String> {
+    let rules = view.address_rules;
     let address = view.keyring.open(&user.key, &method.address).ok()?;
     let Err(refused) = rules.check_new(method.channel, &address, method.country_code) else {
         return rules.blocked_reason(method.channel, &address);

@@ -42,7 +42,7 @@ async fn check(cx: RequestContext) -> Reply<One<wire::Check>> {
     let found = prove(state, &rendered, &cx.deps().settings.channels);
     let view = cx.view()?;
     let settings = &cx.deps().settings;
-    let mut unusable = addresses::unusable(&view, &settings.channels, &settings.address_rules);
+    let mut unusable = addresses::unusable(&view, &settings.channels);
     unusable.extend(last_resort::only_on_console(&view));
     unusable.extend(crate::calendars::findings::all(&view));
     unusable.extend(crate::sign_in::sessions::not_joined(&view));

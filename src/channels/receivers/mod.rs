@@ -85,12 +85,13 @@ impl Receivers {
 
     fn with_lookup(
         channel: Channel,
-        Settings { allow, timeout }: Settings,
+        settings: Settings,
         proxy: &Proxy,
         lookup: Lookup,
         clock: SharedClock,
     ) -> Result<Self, reqwest::Error> {
-        let policy = Arc::new(AddressPolicy::new(channel, allow));
+        let policy = Arc::new(settings.policy(channel));
+        let timeout = settings.timeout;
         let builder = |proxy: &Proxy| {
             proxy
                 .http1_client_builder()

@@ -175,4 +175,10 @@ fn a_webhook_that_the_server_may_not_reach_is_reported_before_any_page() {
     rig.ok(&["webhook", "create", "http://127.0.0.1:9/events"]);
     let found = findings(&rig, "address_unusable");
     assert!(found.len() == 2 && found[1].starts_with("webhook subscription"), "{found:?}");
+    rig.ok(&["forward", "create", "default", "alertmanager", "http://127.0.0.1:9"]);
+    let found = findings(&rig, "forward_fails");
+    assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.webhook]"), "{found:?}");
+    rig.ok(&["channel", "create", "ops", "ntfy", "http://127.0.0.1:9/ops"]);
+    let found = findings(&rig, "team_channel_fails");
+    assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.ntfy]"), "{found:?}");
 }
