@@ -19,7 +19,8 @@ Examples:
 
 /// Back up an installation
 ///
-/// Copies the database and key file to a new directory. Safe to run while the server is running.
+/// Copies the database and key file to a new directory. Safe to run while the server is running. The copy is
+/// named DIR.partial until it is complete.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -45,7 +46,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
     let look = || offline::backup_progress(&installation, &args.to);
     let bar = session.out.progress();
-    let summary = bar.poll("copying", look, || offline::backup(&installation, &args.to))?;
+    let summary = bar.poll("copying", look, || offline::backup_atomically(&installation, &args.to))?;
     drop(bar);
     let now = session.now();
     session.out.object(

@@ -5,7 +5,7 @@
 //! is copied last: the journals refer to it, never the reverse.
 
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::disk;
@@ -33,6 +33,30 @@ pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
         drop(std::fs::remove_dir_all(to));
     }
     made
+}
+
+/// Where [`backup_atomically`] writes until the backup is complete.
+pub(super) fn partial_path(to: &Path) -> PathBuf {
+    // Collecting the components removes a trailing slash.
+    disk::with_suffix(&to.components().collect::<PathBuf>(), ".partial")
+}
+
+/// Like [`backup`], but `to` appears only when it is complete, so an interrupted backup is not mistaken for a good one.
+///
+/// # Errors
+/// As for [`backup`], or an earlier backup to `to` has not finished.
+pub fn backup_atomically(of: &Installation, to: &Path) -> Result<Summary, Error> {
+    let partial = partial_path(to);
+    if to.exists() {
+        return Err(Error::BackupExists(to.to_owned()));
+    }
+    if partial.exists() {
+        return Err(Error::UnfinishedBackup(partial));
+    }
+    let summary = backup(of, &partial)?;
+    std::fs::rename(&partial, to).map_err(Error::at(to))?;
+    files::sync_dir(disk::parent_dir(to))?;
+    Ok(Summary { path: to.to_owned(), ..summary })
 }
 
 /// A backup that leaves the disk's reserve alone, and that was opened afterwards. If it fails, `to` is removed again.

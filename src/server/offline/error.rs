@@ -17,6 +17,8 @@ pub enum Error {
     Exists(PathBuf),
     #[error("{} already exists", .0.display())]
     BackupExists(PathBuf),
+    #[error("{} holds a backup that was interrupted or is still running", .0.display())]
+    UnfinishedBackup(PathBuf),
     #[error("{} is in use by a running server", .0.display())]
     InUse(PathBuf),
     #[error("the outage buffer of {server} is not empty (events waiting for replay: {events})")]
@@ -115,6 +117,7 @@ impl Error {
                 "choose another directory, or use `pd restore --replace` to move the existing files aside"
             }
             Self::BackupExists(_) => "choose another directory",
+            Self::UnfinishedBackup(_) => "delete it if no backup is running, or choose another directory",
             Self::UnreadableTar(_) => "it may be truncated: copy it again, or try an older backup",
             Self::InUse(_) | Self::Open(pd_store::sqlite::journal::OpenError::Locked { .. }) => {
                 "stop the server first"

@@ -30,8 +30,8 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-pub use backup::backup;
 pub(crate) use backup::checked_backup;
+pub use backup::{backup, backup_atomically};
 pub use buffer::buffered_events;
 pub use check::{Check, CheckStatus, check, key_check};
 pub use compare_tokens::{TokenChanges, compare_tokens, revoke_tokens};

@@ -10,7 +10,7 @@ use super::{Installation, stores};
 pub fn backup_progress(of: &Installation, to: &Path) -> (u64, u64) {
     let journals = stores::journal_files(of).unwrap_or_default().into_iter().map(|(path, _)| path);
     let total = journals.chain(stores::archive_file(of)).map(|path| size(&path)).sum();
-    (dir_size(to), total)
+    (dir_size(&super::backup::partial_path(to)), total)
 }
 
 /// About how much disk space a backup needs while it runs.

@@ -91,6 +91,23 @@ async fn a_backup_of_a_busy_installation_is_one_moment_of_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_backup_never_has_the_requested_name() {
+    let (from, kept) = (folder(), folder());
+    let _running = new_installation(from.path()).await;
+    let of = installation(from.path(), ONE_FILE);
+    let (backup, partial) = (kept.path().join("backup/"), kept.path().join("backup.partial"));
+
+    fs::create_dir(&partial).unwrap();
+    let error = offline::backup_atomically(&of, &backup).unwrap_err();
+    assert!(matches!(&error, Error::UnfinishedBackup(path) if *path == partial), "{error}");
+    assert!(!backup.exists());
+
+    fs::remove_dir(&partial).unwrap();
+    assert_eq!(offline::backup_atomically(&of, &backup).unwrap().path, backup);
+    assert!(backup.join("key").is_file() && !partial.exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_backup_of_separate_stores_fits_together() {
     const CONFIG: &str = "[store]\ndefault = \"sqlite:stages.db\"\ndoors = \"sqlite:doors.db\"";
     let (from, kept) = (folder(), folder());
