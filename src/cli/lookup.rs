@@ -250,9 +250,12 @@ pub(super) fn match_name<'v, I: Borrow<Value>>(
                 let email = object.email.as_ref().map(|email| format!(", {email}")).unwrap_or_default();
                 escape(&format!("{} {}{email}", object.head.id, object.display_name().unwrap_or_default()))
             };
-            let candidates = several.into_iter().map(any_object).map(candidate).collect();
+            let objects: Vec<_> = several.into_iter().map(any_object).collect();
+            let share_name = objects.windows(2).all(|pair| pair[0].display_name() == pair[1].display_name());
+            let remedy = if share_name { "use the ID" } else { "use the full name or the ID" };
+            let candidates = objects.into_iter().map(candidate).collect();
             let error = pd_client::Error::Ambiguous { name: escape(name), candidates };
-            let hint = format!("use the full name or the ID; run `{list}` to see what is available");
+            let hint = format!("{remedy}; run `{list}` to see what is available");
             Err(CliError::usage(error.to_string(), hint))
         }
         NameMatch::NoMatch => {

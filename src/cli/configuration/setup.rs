@@ -399,6 +399,13 @@ fn woken_by(mut user: User, answer: &str) -> anyhow::Result<User> {
     if answer.starts_with(['+', '0']) {
         address::phone(answer, None)?;
         add_wakers(&mut user, Some(answer), None);
+    } else if answer.contains('@') && !answer.contains("://") {
+        if !answer.eq_ignore_ascii_case(&user.email) {
+            anyhow::bail!(CliError::usage(
+                format!("email pages go to {}", escape(&user.email)),
+                "press Enter to use that address; you can add another later with `pd user contact add`"
+            ));
+        }
     } else if !answer.replace('-', "").eq_ignore_ascii_case("email") {
         add_wakers(&mut user, None, Some(&address::url(answer)?));
     }

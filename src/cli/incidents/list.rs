@@ -10,7 +10,7 @@ use pd_wire::rest::incident::Incident;
 use pd_wire::{endpoints, param};
 
 use super::view;
-use crate::error::Exit;
+use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::server::status::buffer::warn_of_buffered_alerts;
 use crate::session::Session;
@@ -55,7 +55,7 @@ Examples:
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
     /// Filter by status (repeatable) [default: triggered and acknowledged]
-    #[arg(long, value_name = "STATUS", value_parser = ["triggered", "acknowledged", "resolved"])]
+    #[arg(long, value_name = "STATUS", value_parser = ["triggered", "acknowledged", "resolved", "held"])]
     status: Vec<String>,
     /// Include resolved incidents
     #[arg(short, long, conflicts_with = "status")]
@@ -107,7 +107,18 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     result
 }
 
-async fn list(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
+    // Tables show `held` as a status, but the API has a separate filter for it.
+    if args.status.iter().any(|status| status == "held") {
+        if args.status.iter().any(|status| status != "held") {
+            anyhow::bail!(CliError::usage(
+                "`--status held` cannot be combined with another status",
+                "list held incidents separately, with `pd list --held`"
+            ));
+        }
+        args.status.clear();
+        args.held = true;
+    }
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let now = session.now();
     let clock = args.clock.clock(now)?;

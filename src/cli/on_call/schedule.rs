@@ -55,7 +55,7 @@ Examples:
 ///
 /// The rows show the overrides, each layer and the final schedule. Overrides take precedence over layers, and higher
 /// layers over lower ones. `·` means no one is on call in that layer; `!nobody!` in the final row marks a gap in
-/// coverage.
+/// coverage. Shifts are cut off at the start and end of the period.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = SHOW_EXAMPLES)]
 struct Show {

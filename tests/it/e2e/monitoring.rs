@@ -85,6 +85,7 @@ fn maintenance_is_planned_and_ended_by_hand() {
     let id = made["id"].as_str().unwrap().to_owned();
     rig.trigger("db1");
     rig.wait_until("the incident is held", LONG, || rig.ok(&["list", "--held"]).contains("db1"));
+    assert!(rig.ok(&["list", "--status", "held"]).contains("db1"));
     assert!(rig.ok(&["maintenance", "list"]).contains("upgrade"));
     rig.ok(&["maintenance", "end", &id]);
     rig.wait_until("it pages now", LONG, || rig.ok(&["log", "1"]).contains("Level 1 paged"));
