@@ -130,14 +130,22 @@ pub struct SendLimits {
     pub sending: usize,
     /// Messages that are being sent to one destination.
     pub per_destination: usize,
+    /// Messages that are being sent to one contact method, where users enter the URL.
+    pub per_contact: usize,
     /// Claimed messages to one destination; `None`: it may have all of the channel's.
     pub claimed_per_destination: Option<usize>,
 }
 
 impl SendLimits {
     /// For receivers that do not recognise repeats.
-    const FEW: Self =
-        Self { claimed: 16, claimed_max: 16, sending: 8, per_destination: 8, claimed_per_destination: None };
+    const FEW: Self = Self {
+        claimed: 16,
+        claimed_max: 16,
+        sending: 8,
+        per_destination: 8,
+        per_contact: 8,
+        claimed_per_destination: None,
+    };
 
     /// As few for each provider that addresses name. A good one has room beside seven that hang.
     const FEW_EACH: Self = Self {
@@ -145,6 +153,7 @@ impl SendLimits {
         claimed_max: 8 * Self::FEW.claimed,
         sending: 8 * Self::FEW.sending,
         per_destination: Self::FEW.sending,
+        per_contact: Self::FEW.sending,
         claimed_per_destination: Some(Self::FEW.claimed),
     };
 }
@@ -190,7 +199,8 @@ impl Channel {
                     claimed: 256,
                     claimed_max: 1024,
                     sending: 128,
-                    per_destination: 64,
+                    per_destination: 96,
+                    per_contact: 64,
                     claimed_per_destination: None,
                 },
                 privacy: Some(PrivateData::Credential),
@@ -217,6 +227,7 @@ impl Channel {
                     claimed_max: 1024,
                     sending: 1,
                     per_destination: 1,
+                    per_contact: 1,
                     claimed_per_destination: None,
                 },
                 privacy: None,

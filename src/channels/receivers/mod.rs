@@ -33,7 +33,7 @@ const ANSWER_BYTES_MAX: usize = 64 * 1024;
 /// How long to wait for the rest of a response, whose meaning is known by then.
 const ANSWER_REST_MAX: Duration = Duration::from_millis(250);
 /// Idle connections that are kept per receiver, and for how long.
-const IDLE_CONNECTIONS_MAX: usize = 64;
+const IDLE_CONNECTIONS_MAX: usize = 96;
 const IDLE_TIME: Duration = Duration::from_secs(30);
 /// Maximum pause that a receiver may request.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);

@@ -11,6 +11,7 @@ use pd_domain::notify::limits::PROVIDER_TIMEOUT_MAX;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::compose::{self, MessageContext, Recheck};
+use super::destinations::Destination;
 use super::events::{self, EventLoader};
 use super::send_capacity::SendPermit;
 use super::sender::{Claim, Deps};
@@ -23,20 +24,13 @@ const RECHECK_EVERY: Duration = Duration::from_millis(10);
 /// Extra time for a transport, which has its own timeout, before its attempt is abandoned.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// The limits that an attempt waits for.
-#[derive(Clone)]
-pub(super) struct Queues {
-    pub(super) destination: Arc<Semaphore>,
-    pub(super) channel: Arc<Semaphore>,
-}
-
 /// The outcomes of a claim; each of its notifications is in one of them.
 pub(super) struct ClaimResult {
     pub(super) claim: Claim,
     pub(super) permit: SendPermit,
     pub(super) outcomes: Vec<(Vec<NotificationId>, AttemptOutcome)>,
     /// The destination whose circuit breaker learns from the outcomes.
-    pub(super) destination: Option<String>,
+    pub(super) destination: Option<Destination>,
     /// Whether this process was suspended during the attempt. A timeout then says nothing about the destination.
     pub(super) was_suspended: bool,
     /// Held until the outcome of a retry is known.
@@ -70,7 +64,7 @@ pub(super) async fn attempt(
     claim: &Claim,
     deps: &Deps,
     transport: &dyn Transport,
-    queues: Queues,
+    queues: Vec<Arc<Semaphore>>,
     events: &EventLoader,
 ) -> Attempted {
     let Some(_turn) = turn(claim, deps, queues).await else {
@@ -122,17 +116,16 @@ async fn compose_and_send(
     outcomes
 }
 
-async fn turn(
-    claim: &Claim,
-    deps: &Deps,
-    queues: Queues,
-) -> Option<(OwnedSemaphorePermit, OwnedSemaphorePermit)> {
-    let both = async {
-        // The destination first: waiting for a slow one must not occupy a place that others could use.
-        let destination = queues.destination.acquire_owned().await.ok()?;
-        Some((destination, queues.channel.acquire_owned().await.ok()?))
+/// `queues` has the narrowest first: waiting for a slow destination must not occupy a place that others could use.
+async fn turn(claim: &Claim, deps: &Deps, queues: Vec<Arc<Semaphore>>) -> Option<Vec<OwnedSemaphorePermit>> {
+    let acquire_all = async {
+        let mut permits = Vec::with_capacity(queues.len());
+        for queue in queues {
+            permits.push(queue.acquire_owned().await.ok()?);
+        }
+        Some(permits)
     };
-    within(&*deps.clock, time_left(claim, deps), both).await.flatten()
+    within(&*deps.clock, time_left(claim, deps), acquire_all).await.flatten()
 }
 
 async fn send(message: &Message, claim: &Claim, deps: &Deps, transport: &dyn Transport) -> AttemptOutcome {

@@ -1,13 +1,14 @@
 //! The notify stage: plans the notifications of pages, claims them, sends each once, and records the outcomes.
 //!
 //! Reading order: [`transport`], the trait that channels implement; [`compose`], which writes messages; `breaker`,
-//! `send_capacity` and [`metrics`], the limits and counts; [`sender`], the task that sends, one attempt at a time;
-//! [`updates`], the task that changes what was sent.
+//! `destinations`, `send_capacity` and [`metrics`], the limits and counts; [`sender`], the task that sends, one
+//! attempt at a time; [`updates`], the task that changes what was sent.
 
 mod attempt;
 pub(crate) mod breaker;
 pub mod compose;
 mod deferred;
+mod destinations;
 pub mod events;
 #[cfg(any(test, feature = "testing"))]
 pub mod fixture;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use pd_base::mutex::Mutex;
 use pd_domain::channel::{Channel, SendLimits};
+use tokio::sync::watch;
 
 /// With a fast provider, as much is claimed as it can send in this time: each claim has to be durable first, which may
 /// take longer than sending. It is a small part of a claim's deadline.
@@ -20,6 +21,8 @@ const WINDOW: Duration = Duration::from_millis(500);
 pub(super) struct SendCapacity {
     channels: BTreeMap<Channel, Usage>,
     closed: AtomicBool,
+    /// Whether the stage is deciding or appending a batch that may claim something.
+    is_claiming: watch::Sender<bool>,
 }
 
 #[derive(Debug, Default)]
@@ -39,7 +42,7 @@ struct Usage {
 impl SendCapacity {
     pub(super) fn new() -> Self {
         let channels = Channel::ALL.iter().map(|channel| (*channel, Usage::default())).collect();
-        Self { channels, closed: AtomicBool::new(false) }
+        Self { channels, closed: AtomicBool::new(false), is_claiming: watch::Sender::new(false) }
     }
 
     /// How many more may be claimed. While a channel's circuit is open: none, and then one at a time.
@@ -72,9 +75,21 @@ impl SendCapacity {
         }
     }
 
-    /// Stops this process from claiming more.
-    pub(super) fn close(&self) {
+    /// Must be called before a batch reads the free capacity.
+    pub(super) fn begin_claiming(&self) {
+        // The check runs under the channel's lock, so `close` either sees this batch or leaves it no capacity.
+        self.is_claiming.send_modify(|is_claiming| *is_claiming = !self.closed.load(SeqCst));
+    }
+
+    pub(super) fn end_claiming(&self) {
+        self.is_claiming.send_replace(false);
+    }
+
+    /// Stops this process from claiming more, and waits for the batch that may still do so.
+    pub(super) async fn close(&self) {
         self.closed.store(true, SeqCst);
+        // This cannot fail, because `self` holds the sender.
+        let _ = self.is_claiming.subscribe().wait_for(|is_claiming| !is_claiming).await;
     }
 
     pub(super) fn claimed_by_destination(&self, channel: Channel) -> BTreeMap<String, usize> {
@@ -142,8 +157,8 @@ impl Drop for SendPermit {
 mod tests {
     use super::*;
 
-    #[test]
-    fn places_are_counted_and_given_back() {
+    #[tokio::test]
+    async fn places_are_counted_and_given_back() {
         let capacity = Arc::new(SendCapacity::new());
         let free = |ms| capacity.free(Channel::Email, Duration::from_millis(ms));
         assert_eq!(free(0), 16);
@@ -158,7 +173,7 @@ mod tests {
         drop(probe);
         capacity.note_circuit(Channel::Email, None);
         assert_eq!(free(600), 16);
-        capacity.close();
+        capacity.close().await;
         assert_eq!(free(600), 0);
     }
 

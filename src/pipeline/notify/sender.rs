@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_base::clock::SharedClock;
+use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
@@ -30,9 +30,9 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use super::attempt::{self, Attempted, ClaimResult, Queues};
-use super::breaker::Breaker;
+use super::attempt::{self, Attempted, ClaimResult};
 use super::compose::{self, Links};
+use super::destinations::{Destination, Destinations, Reaction};
 use super::events::EventLoader;
 use super::metrics::Metrics;
 use super::recipient::unsubscribed;
@@ -41,11 +41,11 @@ use super::transport::{Addressee, Transport};
 use crate::keyring::{self, Keyring};
 use crate::overload::RetryBudget;
 
-/// Maximum number of destinations that are remembered; more only while they are busy or their circuit is open.
-const DESTINATIONS_MAX: usize = 4096;
-
 /// Retries that their channel's budget postpones are spread over this additional time.
 const RETRY_SPREAD: Duration = Duration::from_secs(10);
+
+/// How long a shutdown waits for the batch in progress, which hangs while the store is down.
+const LAST_BATCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reads the latest state of the incidents that this process knows.
 pub type NewestIncidents = Arc<dyn Fn() -> Arc<incidents::state::State> + Send + Sync>;
@@ -149,6 +149,15 @@ impl Sender {
         self.providers.contains(&channel)
     }
 
+    /// Until [`Self::end_claiming`], the task does not exit, because more claims may arrive.
+    pub(super) fn begin_claiming(&self) {
+        self.capacity.begin_claiming();
+    }
+
+    pub(super) fn end_claiming(&self) {
+        self.capacity.end_claiming();
+    }
+
     pub(super) fn process(&self) -> Uuid {
         self.process
     }
@@ -193,15 +202,10 @@ pub struct Task {
     claims: mpsc::Receiver<(Claim, SendPermit)>,
     attempts: JoinSet<Step>,
     channels: BTreeMap<Channel, Arc<Semaphore>>,
-    destinations: BTreeMap<(Channel, String), Destination>,
+    destinations: Destinations,
     /// Limit the retries of each channel to a small share of what is sent.
     budgets: BTreeMap<Channel, RetryBudget>,
     events: Arc<EventLoader>,
-}
-
-struct Destination {
-    queue: Arc<Semaphore>,
-    circuit: Breaker,
 }
 
 /// The result of a spawned task.
@@ -234,7 +238,7 @@ pub fn sender(deps: Deps) -> (Sender, Task) {
         claims: claimed,
         attempts: JoinSet::new(),
         channels: Channel::ALL.iter().map(queue).collect(),
-        destinations: BTreeMap::new(),
+        destinations: Destinations::default(),
         budgets: BTreeMap::new(),
         events: Arc::default(),
     };
@@ -257,7 +261,8 @@ impl Task {
                 biased;
                 () = shutdown.cancelled(), if !closing => {
                     closing = true;
-                    self.capacity.close();
+                    // Otherwise that batch's notifications would be claimed but never sent.
+                    within(&*self.deps.clock, LAST_BATCH_TIMEOUT, self.capacity.close()).await;
                 }
                 Some(step) = self.attempts.join_next() => self.step(step, &outcomes).await,
                 claim = self.claims.recv(), if stage_lives => match claim {
@@ -311,8 +316,8 @@ impl Task {
             let outcome = AttemptOutcome::Permanent { reason: Arc::from(reason) };
             return Some(ClaimResult::without_sending(claim, permit, outcome));
         }
-        let destination = match destination_of(&claim, &state, &deps.keyring) {
-            Ok(destination) => destination,
+        let destination = match host_of(&claim, &state, &deps.keyring) {
+            Ok(host) => Destination::new(channel, host, claim.contact.id),
             Err(error) => {
                 return Some(ClaimResult::without_sending(claim, permit, attempt::cannot_open(&error)));
             }
@@ -328,7 +333,7 @@ impl Task {
                 AttemptOutcome::NotTried { after, reason },
             ));
         }
-        let queues = match self.admit(channel, &destination) {
+        let mut queues = match self.destinations.admit(&destination, now) {
             Ok(queues) => queues,
             Err(after) => {
                 let reason = Arc::from("the endpoint is not responding; retrying later");
@@ -339,6 +344,7 @@ impl Task {
                 ));
             }
         };
+        queues.extend(self.channels.get(&channel).cloned());
         let events = Arc::clone(&self.events);
         self.attempts.spawn(async move {
             let Attempted { outcomes, was_suspended } =
@@ -355,36 +361,11 @@ impl Task {
         None
     }
 
-    fn admit(&mut self, channel: Channel, destination: &str) -> Result<Queues, Duration> {
-        let now = self.deps.clock.monotonic();
-        self.forget_destinations(now);
-        let key = (channel, destination.to_owned());
-        let destination = self.destinations.entry(key).or_insert_with(|| Destination {
-            queue: Arc::new(Semaphore::new(channel.spec().limits.per_destination)),
-            circuit: Breaker::default(),
-        });
-        destination.circuit.admit(now)?;
-        let queue = Arc::clone(&destination.queue);
-        self.channels
-            .get(&channel)
-            .map(|channel| Queues { destination: queue, channel: Arc::clone(channel) })
-            .ok_or(Duration::ZERO)
-    }
-
-    /// Limits the number of destinations: drops those that are idle and whose circuit is closed.
-    fn forget_destinations(&mut self, now: Duration) {
-        if self.destinations.len() >= DESTINATIONS_MAX {
-            let busy = |d: &Destination| Arc::strong_count(&d.queue) > 1;
-            let left_alone = |d: &Destination| d.circuit.open_until().is_some_and(|until| until > now);
-            self.destinations.retain(|_, destination| busy(destination) || left_alone(destination));
-        }
-    }
-
     async fn finish(&mut self, done: ClaimResult, outcomes: &mpsc::Sender<Input>) {
         let ClaimResult { claim, permit, outcomes: results, destination, was_suspended, retry } = done;
         let channel = claim.contact.channel;
         if let Some(destination) = destination {
-            self.note_circuit((channel, destination), &results, was_suspended);
+            self.note_circuit(channel, &destination, &results, was_suspended);
         }
         drop(retry);
         // Before the outcomes, so that the stage, which they wake, sees the free capacity.
@@ -403,12 +384,13 @@ impl Task {
 
     fn note_circuit(
         &mut self,
-        key: (Channel, String),
+        channel: Channel,
+        destination: &Destination,
         results: &[(Vec<NotificationId>, AttemptOutcome)],
         was_suspended: bool,
     ) {
         let now = self.deps.clock.monotonic();
-        let budget = self.budgets.entry(key.0).or_default();
+        let budget = self.budgets.entry(channel).or_default();
         for (_, outcome) in results {
             match outcome {
                 AttemptOutcome::Sent { .. } | AttemptOutcome::Permanent { .. } => budget.succeeded(now),
@@ -416,10 +398,8 @@ impl Task {
                 AttemptOutcome::NotTried { .. } | AttemptOutcome::NotNeeded { .. } => {}
             }
         }
-        let Some(destination) = self.destinations.get_mut(&key) else { return };
-        let circuit = &mut destination.circuit;
         let asked = results.iter().map(|(_, outcome)| outcome);
-        let one_provider = key.0.spec().provider != Provider::PerAddress;
+        let one_provider = channel.spec().provider != Provider::PerAddress;
         // If it defers one message, it works, and may accept the others.
         let puts_off =
             |o: &AttemptOutcome| one_provider && matches!(o, AttemptOutcome::Retry { after: Some(_), .. });
@@ -428,24 +408,21 @@ impl Task {
         });
         let silent =
             asked.clone().any(|o| matches!(o, AttemptOutcome::Retry { .. } | AttemptOutcome::Unknown { .. }));
-        match (answered, silent && !was_suspended) {
-            (true, _) => circuit.succeeded(),
-            (false, true) => circuit.failed(now),
-            (false, false) => circuit.not_sent(now),
-        }
+        let reaction = match (answered, silent && !was_suspended) {
+            (true, _) => Reaction::Responded,
+            (false, true) => Reaction::Failed,
+            (false, false) => Reaction::Unknown,
+        };
+        self.destinations.record(destination, reaction, now);
         if one_provider {
             // While its circuit is open, nothing needs to be claimed.
-            self.capacity.note_circuit(key.0, circuit.open_until());
-        }
-        // Attempts that still run hold the queue.
-        if circuit.is_fresh() && Arc::strong_count(&destination.queue) == 1 {
-            self.destinations.remove(&key);
+            self.capacity.note_circuit(channel, self.destinations.open_until(destination));
         }
     }
 }
 
 /// Empty if the channel has a single provider, or if the recipient was deleted: the attempt deals with that.
-fn destination_of(
+fn host_of(
     claim: &Claim,
     state: &incidents::state::State,
     keyring: &Keyring,

@@ -207,6 +207,7 @@ impl Stage for Notify {
         if !self.may_send(state) {
             return Vec::new();
         }
+        self.sender.begin_claiming();
         let channels = Channel::ALL.iter().copied().filter(|channel| lanes.has(channel.name()));
         self.sender.offers(state, channels, self.deferred_ids())
     }
@@ -225,6 +226,10 @@ impl Stage for Notify {
         if !facts.is_empty() {
             self.incidents.wake(WakeReason::OtherStage);
         }
+    }
+
+    fn on_batch_ended(&mut self) {
+        self.sender.end_claiming();
     }
 }
 

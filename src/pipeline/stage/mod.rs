@@ -178,4 +178,7 @@ pub trait Stage: Send + 'static {
 
     /// Called after this process has appended these facts, in this order; `state` includes them.
     fn on_appended(&mut self, facts: &[Self::Fact], state: &Arc<Self::State>);
+
+    /// Called after each batch, whether or not it was appended.
+    fn on_batch_ended(&mut self) {}
 }

@@ -246,7 +246,9 @@ impl<S: Stage> Loop<S> {
             self.read_sources().await?;
             self.take_local_inputs();
             self.decide_takeovers();
-            match self.process_batch().await? {
+            let result = self.process_batch().await;
+            self.stage.on_batch_ended();
+            match result? {
                 BatchResult::Progress => {}
                 BatchResult::Nothing => self.release_unproven(),
                 BatchResult::Shutdown => return Ok(()),

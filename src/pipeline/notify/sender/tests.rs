@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 mod providers;
+mod shutdown;
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -299,7 +300,7 @@ async fn many_webhooks_to_one_receiver_go_side_by_side_within_their_bounds() {
     bench.page(2_000, &[Channel::Webhook]);
     let took = bench.drain().await;
     assert_eq!(bench.counts(Channel::Webhook).sent, 2_000);
-    assert_eq!(hook.most.load(SeqCst), Channel::Webhook.spec().limits.per_destination);
+    assert_eq!(hook.most.load(SeqCst), Channel::Webhook.spec().limits.per_contact);
     // 2,000 of 20 ms each, 64 at a time: 0.63 s if no place is ever idle.
     assert!(took < Duration::from_secs(1), "{took:?}");
 }
@@ -451,38 +452,4 @@ async fn what_was_postponed_together_does_not_come_back_together() {
         |at| again.iter().filter(|it| it.at >= at && it.at.since(at) < Duration::from_secs(1)).count();
     let most = again.iter().map(|message| beside(message.at)).max().unwrap();
     assert!((1..=6).contains(&most), "{most} at once, {} in all", again.len());
-}
-
-#[tokio::test(start_paused = true)]
-async fn what_is_on_its_way_is_finished_at_the_end() {
-    let mail = fake(Channel::Email, Box::new(|_| after(2_000, sent())));
-    let mut bench = Bench::new(&[mail]);
-    bench.page(1, &[Channel::Email]);
-    bench.turn();
-    bench.shutdown.cancel();
-    bench.task.take().unwrap().await.unwrap();
-    let [Input::Capacity { channels, .. }] = &bench.offers()[..] else { panic!("not an offer") };
-    assert!(channels.iter().all(|(_, capacity)| *capacity == 0), "{channels:?}");
-    bench.turn();
-    assert!(bench.state.notifications.is_empty());
-    assert_eq!(bench.counts(Channel::Email).sent, 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn what_is_on_its_way_is_finished_without_haste_when_the_stage_is_gone() {
-    let mail = fake(Channel::Email, Box::new(|_| after(2_000, sent())));
-    let (mut bench, mut work) = Bench::at_rest(&[Arc::clone(&mail)]);
-    bench.page(1, &[Channel::Email]);
-    bench.turn();
-    let Bench { sender, outcomes: _outcomes, .. } = bench;
-    drop(sender);
-    let mut polls = 0;
-    let ended = std::future::poll_fn(|cx| {
-        polls += 1;
-        // Virtual time stands still while a task is busy, so this would never end.
-        assert!(polls < 100, "it asks again and again instead of waiting");
-        work.as_mut().poll(cx)
-    });
-    ended.await;
-    assert_eq!(mail.seen.lock().unwrap().len(), 1);
 }

@@ -2,10 +2,10 @@
 
 use super::*;
 
-/// Pages a user of its own about the incident `n`, at this address of a gateway.
-fn page_at(bench: &mut Bench, n: u64, address: &str) {
+/// Pages a user of its own about the incident `n`, at this address.
+fn page_at(bench: &mut Bench, n: u64, channel: Channel, address: &str) {
     let mut user = (*bench.incidents.borrow().users[&user_id()]).clone();
-    let mut method = user.contact_method(method_id(Channel::Gateway)).unwrap().clone();
+    let mut method = user.contact_method(method_id(channel)).unwrap().clone();
     method.id = ContactMethodId::from(object(2_000 + n));
     method.address = bench.keyring.seal(&user.key, address, &SystemIds).unwrap();
     let contact = PageContact {
@@ -45,7 +45,7 @@ async fn a_gateway_that_hangs_takes_neither_the_sends_nor_the_claims_of_another(
         let gateways = fake(Channel::Gateway, Box::new(answer));
         let mut bench = Bench::new(&[Arc::clone(&gateways)]);
         for n in 1..=180 {
-            page_at(&mut bench, n, if n <= 140 { "slow:room" } else { "good:room" });
+            page_at(&mut bench, n, Channel::Gateway, if n <= 140 { "slow:room" } else { "good:room" });
             if n % pages_per_decision == 0 {
                 bench.turn();
             }
@@ -81,5 +81,21 @@ async fn timeouts_while_this_process_is_suspended_do_not_open_the_circuit() {
         bench.turn();
         tokio::time::sleep(Duration::from_millis(100)).await;
         assert_eq!(bench.counts(Channel::Webhook).sent.min(3), expected, "{suspended_for} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_url_that_hangs_does_not_delay_other_users_on_its_host() {
+    let answer =
+        |message: &Message| after(if message.to.address.ends_with("/x") { 3_600_000 } else { 20 }, sent());
+    let mut bench = Bench::new(&[fake(Channel::Webhook, Box::new(answer))]);
+    bench.page(300, &[Channel::Webhook]);
+    for second in 1..=30 {
+        page_at(&mut bench, 300 + second, Channel::Webhook, "http://hook.test/healthy");
+        for _ in 0..10 {
+            bench.turn();
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        assert_eq!(bench.counts(Channel::Webhook).sent, second);
     }
 }

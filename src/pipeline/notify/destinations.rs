@@ -1,0 +1,169 @@
+//! Concurrency limits and circuit breakers for the places that notifications go to.
+//!
+//! A notification passes its provider, which is a host if users enter the URL. In that case it also passes its contact
+//! method: many users can share a host, and one broken or slow URL must not delay the others.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_domain::channel::{Channel, Provider};
+use pd_domain::id::ContactMethodId;
+use tokio::sync::Semaphore;
+
+use super::breaker::Breaker;
+
+/// Maximum number of destinations that are remembered; more only while they are busy or their circuit is open.
+const DESTINATIONS_MAX: usize = 4096;
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Destination {
+    channel: Channel,
+    /// Empty if the channel has a single provider.
+    host: String,
+    /// `None` stands for the provider as a whole.
+    contact: Option<ContactMethodId>,
+}
+
+impl Destination {
+    pub(super) fn new(channel: Channel, host: String, contact: ContactMethodId) -> Self {
+        let has_own_url = channel.spec().provider == Provider::PerAddress;
+        Self { channel, host, contact: has_own_url.then_some(contact) }
+    }
+
+    fn provider(&self) -> Self {
+        Self { contact: None, ..self.clone() }
+    }
+}
+
+/// What an attempt revealed about its destination.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Reaction {
+    Responded,
+    Failed,
+    Unknown,
+}
+
+struct Limits {
+    in_flight: Arc<Semaphore>,
+    circuit: Breaker,
+}
+
+impl Limits {
+    /// Attempts that are running or waiting hold the semaphore.
+    fn is_busy(&self) -> bool {
+        Arc::strong_count(&self.in_flight) > 1
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Destinations(BTreeMap<Destination, Limits>);
+
+impl Destinations {
+    /// Returns the semaphores that an attempt must acquire, narrowest first, or how long to wait before trying again.
+    /// An admitted attempt must be [recorded](Self::record).
+    pub(super) fn admit(&mut self, to: &Destination, now: Duration) -> Result<Vec<Arc<Semaphore>>, Duration> {
+        self.forget_idle(now);
+        let own = self.admit_one(to, now)?;
+        if to.contact.is_none() {
+            return Ok(vec![own]);
+        }
+        match self.admit_one(&to.provider(), now) {
+            Ok(provider) => Ok(vec![own, provider]),
+            Err(wait) => {
+                drop(own);
+                self.record_one(to, Reaction::Unknown, now);
+                Err(wait)
+            }
+        }
+    }
+
+    pub(super) fn record(&mut self, to: &Destination, reaction: Reaction, now: Duration) {
+        let was_failing = self.0.get(to).is_some_and(|limits| !limits.circuit.is_fresh());
+        self.record_one(to, reaction, now);
+        if to.contact.is_some() {
+            // Further failures of one URL say nothing new about its host.
+            let is_repeat = was_failing && reaction == Reaction::Failed;
+            self.record_one(&to.provider(), if is_repeat { Reaction::Unknown } else { reaction }, now);
+        }
+    }
+
+    /// See [`Breaker::open_until`].
+    pub(super) fn open_until(&self, to: &Destination) -> Option<Duration> {
+        self.0.get(to)?.circuit.open_until()
+    }
+
+    fn admit_one(&mut self, to: &Destination, now: Duration) -> Result<Arc<Semaphore>, Duration> {
+        let limits = self.0.entry(to.clone()).or_insert_with(|| {
+            let channel = to.channel.spec().limits;
+            let permits = if to.contact.is_some() { channel.per_contact } else { channel.per_destination };
+            Limits { in_flight: Arc::new(Semaphore::new(permits)), circuit: Breaker::default() }
+        });
+        limits.circuit.admit(now)?;
+        Ok(Arc::clone(&limits.in_flight))
+    }
+
+    fn record_one(&mut self, to: &Destination, reaction: Reaction, now: Duration) {
+        let Some(limits) = self.0.get_mut(to) else { return };
+        match reaction {
+            Reaction::Responded => limits.circuit.succeeded(),
+            Reaction::Failed => limits.circuit.failed(now),
+            Reaction::Unknown => limits.circuit.not_sent(now),
+        }
+        if limits.circuit.is_fresh() && !limits.is_busy() {
+            self.0.remove(to);
+        }
+    }
+
+    fn forget_idle(&mut self, now: Duration) {
+        if self.0.len() >= DESTINATIONS_MAX {
+            let is_paused = |limits: &Limits| limits.circuit.open_until().is_some_and(|until| until > now);
+            self.0.retain(|_, limits| limits.is_busy() || is_paused(limits));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_domain::id::IdKey;
+
+    use super::super::breaker::{FAILURES_MAX, PAUSE_FIRST};
+    use super::*;
+
+    const NOW: Duration = Duration::from_secs(100);
+
+    fn webhook(contact: u32) -> Destination {
+        let contact = IdKey::new([3, 4]).object_id(contact.into()).into();
+        Destination::new(Channel::Webhook, "hooks.example.org:443".to_owned(), contact)
+    }
+
+    fn fail(destinations: &mut Destinations, to: &Destination) {
+        assert!(destinations.admit(to, NOW).is_ok());
+        destinations.record(to, Reaction::Failed, NOW);
+    }
+
+    #[test]
+    fn a_failing_url_pauses_only_its_own_contact_method() {
+        let mut destinations = Destinations::default();
+        for _ in 0..FAILURES_MAX {
+            fail(&mut destinations, &webhook(1));
+        }
+        assert_eq!(destinations.admit(&webhook(1), NOW).err(), Some(PAUSE_FIRST));
+        assert!(destinations.admit(&webhook(2), NOW).is_ok());
+    }
+
+    #[test]
+    fn failures_of_several_urls_pause_the_host_until_one_responds() {
+        let mut destinations = Destinations::default();
+        for contact in 1..=FAILURES_MAX {
+            fail(&mut destinations, &webhook(contact));
+        }
+        assert_eq!(destinations.admit(&webhook(10), NOW).err(), Some(PAUSE_FIRST));
+
+        let later = NOW + PAUSE_FIRST;
+        assert!(destinations.admit(&webhook(10), later).is_ok());
+        assert!(destinations.admit(&webhook(11), later).is_err(), "one probe at a time");
+        destinations.record(&webhook(10), Reaction::Responded, later);
+        assert!(destinations.admit(&webhook(11), later).is_ok());
+    }
+}
