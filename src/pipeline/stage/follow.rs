@@ -131,7 +131,8 @@ impl<S: Stage> Loop<S> {
             {
                 many.dead_peers.record_takeover(from, now, many.stall_timeout);
             }
-            if self.ownership.takes_over_from(duty).is_some_and(|from| !from.is_nil()) {
+            let is_lane = matches!(duty, WorkKind::Lane(_));
+            if !is_lane && self.ownership.takes_over_from(duty).is_some_and(|from| !from.is_nil()) {
                 let waited = now.saturating_sub(self.ownership.stalled_since(duty).unwrap_or(now));
                 let end = self.env.clock.now();
                 self.status.send_modify(|status| {
@@ -264,8 +265,11 @@ impl<S: Stage> Loop<S> {
         for (duty, from) in self.ownership.decide(&all, &moment, |limit| self.env.ids.jitter(limit)) {
             if from.is_nil() {
                 tracing::debug!(stage = %self.journal, ?duty, "taking over unassigned work");
+            } else if matches!(duty, WorkKind::Lane(_)) {
+                // A healthy server also leaves its failed notifications to the others, whose network may work.
+                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work that another server has not sent");
             } else {
-                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from an unresponsive process");
+                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from a stopped or unresponsive server");
             }
         }
     }

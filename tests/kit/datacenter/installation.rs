@@ -239,7 +239,7 @@ pub(super) struct Takeover {
 
 impl Takeover {
     fn parse(server: usize, line: &str, since: Timestamp) -> Option<Self> {
-        let (_, fields) = line.split_once("taking over work from an unresponsive process")?;
+        let (_, fields) = line.split_once("taking over work ")?;
         let at: jiff::Timestamp = line.split_whitespace().next()?.parse().ok()?;
         let at = Timestamp::from_millis(at.as_millisecond());
         let field = |name: &str| fields.split_whitespace().find_map(|field| field.strip_prefix(name));
