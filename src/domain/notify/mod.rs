@@ -16,3 +16,4 @@ pub mod state;
 pub use evolve::evolve;
 pub use fact::{Fact, FactName};
 pub use id::{InvalidNotificationId, NotificationId};
+pub use queue::ReceiverBacklog;

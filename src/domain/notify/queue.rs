@@ -16,6 +16,7 @@ use super::state::{Notification, Progress, State, claim_expires_at};
 use crate::format::legacy::QueueRules;
 use crate::id::ContactMethodId;
 use crate::purpose::Purpose;
+use crate::recipient::Recipient;
 use crate::user::{Channel, Urgency};
 
 /// How important a notification is. An urgent one never waits for ordinary ones.
@@ -136,26 +137,24 @@ impl RankQueue {
 /// Notifications that are due, but wait because their contact method has too many in flight.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReceiverBacklog {
+    pub recipient: Recipient,
+    pub channel: Channel,
     pub notifications: usize,
     pub oldest_due: Timestamp,
 }
 
 impl State {
-    /// The backlog behind slow receivers, which [`State::ready`] leaves out. Its cost grows with the backlog.
-    pub fn receiver_backlog(&self, now: Timestamp) -> Option<ReceiverBacklog> {
-        let due_times = self
-            .queues
-            .iter()
-            .filter(|((channel, _), queue)| queue.is_full(*channel))
-            .flat_map(|(_, queue)| [&queue.urgent, &queue.ordinary])
-            .flat_map(|queue| [&queue.alone, &queue.waiting])
-            .flat_map(|planned| planned.iter().map(|(due, _)| *due).take_while(|due| *due <= now));
-        let mut backlog = ReceiverBacklog { notifications: 0, oldest_due: now };
-        for due in due_times {
-            backlog.notifications += 1;
-            backlog.oldest_due = backlog.oldest_due.min(due);
-        }
-        (backlog.notifications > 0).then_some(backlog)
+    /// The backlogs behind slow receivers, which [`State::ready`] leaves out. The cost grows with their size.
+    pub fn receiver_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
+        let full_queues = self.queues.iter().filter(|((channel, _), queue)| queue.is_full(*channel));
+        full_queues.filter_map(move |((channel, contact), queue)| {
+            let planned =
+                [&queue.urgent.alone, &queue.urgent.waiting, &queue.ordinary.alone, &queue.ordinary.waiting];
+            let due = || planned.into_iter().flat_map(|set| set.iter().take_while(|(due, _)| *due <= now));
+            let (oldest_due, oldest) = *due().min()?;
+            let recipient = Recipient::of(self.pages.get(&oldest.page())?.recipient, *channel, *contact);
+            Some(ReceiverBacklog { recipient, channel: *channel, notifications: due().count(), oldest_due })
+        })
     }
 }
 

@@ -68,9 +68,10 @@ impl Server {
         let host = Arc::new(LocalMonitorHost::new(
             config.watch.clone(),
             &config.deliver.proxy,
-            self.sources.transports.email.clone(),
             Arc::clone(&self.sources),
             self.events.clone(),
+            self.commands.clone(),
+            Arc::clone(&self.world.ids),
             self.store_health.clone(),
         )?);
         let monitor = SelfMonitor {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, within};
-use pd_base::ids::Ids;
+use pd_base::ids::{Ids, SharedIds};
 use pd_base::time::Timestamp;
 use pd_channels::Proxy;
 use pd_channels::email::{Email, PlainMail as Mail};
@@ -63,7 +63,7 @@ pub(crate) fn settings(watch: &config::Watch, node: &str) -> Settings {
 }
 
 /// Creates the service if there is none, so that users see it, and whom it pages, before it is needed. If that fails,
-/// the process runs without it, and the next start tries again.
+/// the process runs without it, and tries again when it has a problem to report.
 pub(crate) async fn ensure_service(
     commands: &CommandIntake,
     state: &State,
@@ -75,7 +75,7 @@ pub(crate) async fn ensure_service(
     }
     let made = within(&**clock, CREATE_TIMEOUT, create_service(commands, state, ids)).await;
     if let Err(reason) = made.unwrap_or_else(|| Err("timed out".to_owned())) {
-        tracing::warn!(reason, "cannot create the service `{OWN_SERVICE}`; will retry at the next startup");
+        tracing::warn!(reason, "cannot create the service `{OWN_SERVICE}`; will retry when it is needed");
     }
 }
 
@@ -102,6 +102,8 @@ async fn create_service(commands: &CommandIntake, state: &State, ids: &dyn Ids) 
 pub(crate) struct LocalMonitorHost {
     sources: Arc<StatusSources>,
     events: EventIntake,
+    commands: CommandIntake,
+    ids: SharedIds,
     store_health: watch::Receiver<StoreHealth>,
     http: HttpClient,
     email: Option<Arc<Email>>,
@@ -112,15 +114,17 @@ impl LocalMonitorHost {
     pub(crate) fn new(
         settings: config::Watch,
         proxy: &Proxy,
-        email: Option<Arc<Email>>,
         sources: Arc<StatusSources>,
         events: EventIntake,
+        commands: CommandIntake,
+        ids: SharedIds,
         store_health: watch::Receiver<StoreHealth>,
     ) -> Result<Self, Error> {
         let clock = Arc::clone(&sources.clock);
         let http =
             HttpClient::new(TIMEOUT, proxy, clock).map_err(|error| Error::SelfMonitor(error.to_string()))?;
-        Ok(Self { sources, events, store_health, http, email, settings })
+        let email = sources.transports.email.clone();
+        Ok(Self { sources, events, commands, ids, store_health, http, email, settings })
     }
 
     /// Compares the clock with that of `[watch] clock_url`, for ever: regularly, and soon after it has jumped.
@@ -199,9 +203,16 @@ impl MonitorHost for LocalMonitorHost {
             let failing = self.sources.load.appends.failing_since(stage);
             (stage, undone.max(failing.map_or(Duration::ZERO, |since| monotonic.saturating_sub(since))))
         };
+        // A slow subscription delays no page, so it is no reason to wake anyone.
+        let backlogs = self.sources.receiver_backlogs(now);
+        let oldest_queued_page = backlogs
+            .iter()
+            .find(|backlog| backlog.recipient.user().is_some())
+            .map(|backlog| backlog.oldest_due);
+        let oldest_notification = self.sources.notify.status.borrow().oldest_pending;
         let stages = vec![
             age("incidents", self.sources.incidents.status.borrow().oldest_pending),
-            age("notify", self.sources.notify.status.borrow().oldest_pending),
+            age("notify", oldest_notification.into_iter().chain(oldest_queued_page).min()),
         ];
         let relays = self.email.as_ref().map(|email| email.relay_statuses()).unwrap_or_default();
         let state = Arc::clone(&self.sources.incidents.state.borrow());
@@ -246,6 +257,11 @@ impl MonitorHost for LocalMonitorHost {
 
     fn send_event<'a>(&'a self, action: &'a Action) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
+            if matches!(action, Action::Trigger { .. }) {
+                // `pd apply --prune` deletes the service if the files do not list it.
+                let state = Arc::clone(&self.sources.incidents.state.borrow());
+                ensure_service(&self.commands, &state, &*self.ids, &self.sources.clock).await;
+            }
             let key = {
                 let state = self.sources.incidents.state.borrow();
                 internal_service::find_integration(&state, OWN_SERVICE)

@@ -10,6 +10,7 @@ mod outages;
 pub(crate) mod peers;
 pub(crate) mod recorder;
 pub(crate) mod sign_of_life;
+mod slow_receivers;
 pub(crate) mod unrecorded;
 
 use std::sync::Arc;
@@ -86,14 +87,21 @@ pub(super) struct StatusSources {
 impl StatusSources {
     pub(super) fn process_status(&self) -> Process {
         let now = self.clock.now();
-        let stages =
-            vec![stage_status("incidents", &self.incidents.status.borrow(), now), self.notify_status(now)];
+        let backlogs = self.receiver_backlogs(now);
+        let mut notify = stage_status("notify", &self.notify.status.borrow(), now);
+        for backlog in &backlogs {
+            let age = now.since(backlog.oldest_due).as_secs_f64();
+            notify.oldest_undone_seconds = notify.oldest_undone_seconds.max(age);
+            notify.backlog += backlog.notifications as u64;
+        }
+        let stages = vec![stage_status("incidents", &self.incidents.status.borrow(), now), notify];
         let closed = self.intake_problem.borrow().clone();
         let health = self.health();
         let late = stages.iter().filter(|stage| stage.oldest_undone_seconds > OVERDUE_SECONDS);
         let mut hints: Vec<String> = late
             .map(|stage| format!("the {} stage is {:.0} s behind", stage.name, stage.oldest_undone_seconds))
             .collect();
+        hints.extend(self.slow_receiver_hints(&backlogs, now));
         hints.extend(self.problem.borrow().clone());
         hints.extend(self.reload_hint.borrow().clone());
         hints.extend(
@@ -140,18 +148,6 @@ impl StatusSources {
             safeguards: Some(self.safeguards()),
             buffer: self.buffer.as_ref().map(Buffer::status),
         }
-    }
-
-    /// Includes the backlog behind slow receivers. Readiness does not, because the server still pages everyone else.
-    fn notify_status(&self, now: Timestamp) -> Stage {
-        let mut stage = stage_status("notify", &self.notify.status.borrow(), now);
-        let state = Arc::clone(&self.notify.state.borrow());
-        if let Some(backlog) = state.receiver_backlog(now) {
-            let age = now.since(backlog.oldest_due).as_secs_f64();
-            stage.oldest_undone_seconds = stage.oldest_undone_seconds.max(age);
-            stage.backlog += backlog.notifications as u64;
-        }
-        stage
     }
 
     fn safeguards(&self) -> Safeguards {

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use pd_kit::bench::load::{self, End, Plan};
+use pd_kit::bench::server;
 use pd_kit::doubles::{http, smtp};
 use pd_kit::rig::Rig;
 use pd_kit::rig::disk_faults::DiskFaults;
@@ -124,6 +126,33 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
     assert!(world.mail.wait_for(2, TIMEOUT)[1].subject().contains("pd has recovered"));
     assert_eq!((world.mail.mails().len(), world.hook.requests().len()), (2, 2), "alerted more than once");
     assert_eq!(world.rig.term(), Some(0));
+}
+
+#[test]
+fn a_slow_webhook_is_named_and_opens_an_incident_even_if_the_service_was_deleted() {
+    let mut world = Fixture::prepare(|_| String::new());
+    world.rig.up();
+    world.rig.ok(&["service", "delete", "pd", "--yes"]);
+    server::page_by_webhook(&world.rig, &world.hook.url());
+    world.hook.reply_with(http::Reply::Delayed(Duration::from_secs(3)));
+    load::run(&Plan {
+        address: world.rig.context().address.clone(),
+        template: server::template(&world.rig),
+        connections: 64,
+        end: End::Accepted(1_500),
+        keys_from: Some(1),
+        pause: Duration::from_millis(20),
+        every: Duration::ZERO,
+    });
+
+    world.rig.wait_until("the status names the receiver", TIMEOUT, || {
+        let status = String::from_utf8(world.rig.pd(&["status"]).stdout).unwrap();
+        status.contains("the webhook of user ann is not keeping up")
+    });
+    world.rig.wait_until("there is an incident about the late pages", TIMEOUT, || {
+        !world.rig.list("/incidents?incident_key=pd/late/notify", "incidents").is_empty()
+    });
+    world.rig.wait_until("the server is ready", TIMEOUT, || world.rig.get("/health").status == 200);
 }
 
 #[test]

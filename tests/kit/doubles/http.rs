@@ -17,6 +17,8 @@ use super::server::{ServerThread, Shared};
 pub enum Reply {
     /// 202 with an empty body.
     Normal,
+    /// 202 after this time.
+    Delayed(Duration),
     /// This status with an empty body.
     Status(u16),
     /// This status if the body contains the text, else 202.
@@ -166,6 +168,10 @@ async fn serve(stream: TcpStream, record: &Shared<Record>, connection: usize) ->
         let out = stream.get_mut();
         match mode {
             Reply::Normal => write_head(out, 202, "", 0).await?,
+            Reply::Delayed(delay) => {
+                tokio::time::sleep(delay).await;
+                write_head(out, 202, "", 0).await?;
+            }
             Reply::Status(status) => write_head(out, status, "", 0).await?,
             Reply::StatusFor(status, text) => {
                 let is_meant = String::from_utf8_lossy(&body).contains(text);

@@ -41,7 +41,7 @@ fn notifications_behind_a_slow_receiver_count_as_backlog() {
             leaves: Arc::default(),
         });
         let state = step(&new_state(), &inputs, start).state;
-        let backlog = state.receiver_backlog(start.plus(Duration::from_secs(3)));
+        let backlog = state.receiver_backlogs(start.plus(Duration::from_secs(3))).next();
         assert_eq!(backlog.map(|backlog| (backlog.notifications, backlog.oldest_due)), expected);
     }
 }
