@@ -56,12 +56,11 @@ fn blocked_reason(view: &View<'_>, channel: Channel, endpoint: &Endpoint) -> Opt
 fn blocked_subscriptions(view: &View<'_>) -> Vec<Finding> {
     let blocked = view.state.webhooks.values().filter_map(|subscription| {
         let reason = blocked_reason(view, Channel::Subscription, &subscription.endpoint)?;
-        Some(finding(
-            None,
-            "address_unusable",
-            WARNING,
-            format!("webhook subscription {}: {reason}", subscription.id),
-        ))
+        let name = match &*subscription.description {
+            "" => subscription.id.to_string(),
+            description => format!("{description} ({})", subscription.id),
+        };
+        Some(finding(None, "address_unusable", WARNING, format!("webhook subscription {name}: {reason}")))
     });
     blocked.collect()
 }

@@ -15,6 +15,7 @@ use pd_wire::rest::envelope::One;
 
 use crate::error::{CliError, Exit};
 use crate::incidents::view::count_of;
+use crate::output::escape;
 use crate::session::Session;
 
 pub(crate) use files::Files;
@@ -75,7 +76,12 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let files = Files::read(&[args.files, args.bare_files].concat())?;
+    let paths = [args.files, args.bare_files].concat();
+    let files = Files::read(&paths)?;
+    for skipped in files.skipped.iter().filter(|skipped| !paths.contains(skipped)) {
+        let file = escape(&skipped.display().to_string());
+        session.out.note(&format!("skipped {file}: a YAML file is read only if you name it with -f"));
+    }
     let wish = ApplyOptions { dry_run: args.dry_run, prune: args.prune, yes: args.yes };
     let client = session.client().await?;
     let done = plan_and_apply(session, &client, &files, wish).await?;

@@ -126,6 +126,12 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
         typed.as_deref().map(|typed| clock.parse(typed, Direction::Back)).transpose()
     };
     let (since, until) = (time(&args.since)?, time(&args.until)?);
+    if since.zip(until).is_some_and(|(since, until)| until < since) {
+        anyhow::bail!(CliError::usage(
+            "--until is before --since",
+            "swap them, or add a day such as `yesterday 22:00`"
+        ));
+    }
     let client = session.client().await?;
     let mut request = endpoints::LIST_INCIDENTS.call().with(param::SORT_INCIDENTS, "incident_number:desc");
     let mut live = live::ListFilter::from_args(&args, since);
@@ -202,7 +208,9 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
             LIMIT_MAX.. => "use filters to narrow the list".to_owned(),
             limit => format!("use --limit {} to show up to {0}", (limit * 10).min(LIMIT_MAX)),
         };
-        session.out.note(&format!("more incidents match; {hint}"));
+        let partial =
+            if session.out.sorts_or_filters() { ", and --sort and --filter did not see them" } else { "" };
+        session.out.note(&format!("more incidents match{partial}; {hint}"));
     }
     Ok(Exit::Ok)
 }

@@ -159,11 +159,13 @@ impl Output {
         self.is_text() && self.options.columns.is_empty()
     }
 
+    pub(super) fn sorts_or_filters(&self) -> bool {
+        self.options.sort.is_some() || !self.options.filter.is_empty()
+    }
+
     /// Whether output is the API's data, unchanged and in the API's order.
     pub(super) fn is_unchanged(&self) -> bool {
-        let wishes = &self.options;
-        let as_it_comes = wishes.sort.is_none() && wishes.filter.is_empty();
-        wishes.transformation.is_none() && wishes.columns.is_empty() && as_it_comes
+        self.options.transformation.is_none() && self.options.columns.is_empty() && !self.sorts_or_filters()
     }
 
     /// The next text may be long: on a terminal it goes through the user's pager if it does not fit.

@@ -37,8 +37,12 @@ pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
 
 /// Where [`backup_atomically`] writes until the backup is complete.
 pub(super) fn partial_path(to: &Path) -> PathBuf {
-    // Collecting the components removes a trailing slash.
-    disk::with_suffix(&to.components().collect::<PathBuf>(), ".partial")
+    disk::with_suffix(&normalized(to), ".partial")
+}
+
+/// Without a trailing slash or dot.
+fn normalized(path: &Path) -> PathBuf {
+    path.components().collect()
 }
 
 /// Like [`backup`], but `to` appears only when it is complete, so an interrupted backup is not mistaken for a good one.
@@ -46,9 +50,13 @@ pub(super) fn partial_path(to: &Path) -> PathBuf {
 /// # Errors
 /// As for [`backup`], or an earlier backup to `to` has not finished.
 pub fn backup_atomically(of: &Installation, to: &Path) -> Result<Summary, Error> {
-    let partial = partial_path(to);
-    if to.exists() {
+    let (to, partial) = (&normalized(to), partial_path(to));
+    // This also finds a dangling symbolic link.
+    if to.symlink_metadata().is_ok() {
         return Err(Error::BackupExists(to.to_owned()));
+    }
+    if partial.join(manifest::NAME).exists() {
+        return Err(Error::BackupExists(partial));
     }
     if partial.exists() {
         return Err(Error::UnfinishedBackup(partial));

@@ -26,6 +26,8 @@ pub(crate) struct Files {
     lists: BTreeMap<String, Vec<Value>>,
     /// File of each object, which is named as in errors: `services["api"]`.
     origins: BTreeMap<String, String>,
+    /// YAML files that were found in directories, and not read.
+    pub(crate) skipped: Vec<PathBuf>,
 }
 
 impl Files {
@@ -45,12 +47,16 @@ impl Files {
                 let read = stdin.take(left + 1).read_to_end(&mut bytes);
                 let text = read.and_then(|_| encoding::decode_strict(bytes, None));
                 let text = text.map_err(|error| unreadable(Path::new("standard input"), &error))?;
+                if text.trim().is_empty() {
+                    let hint = "check the command that writes to it; nothing was changed";
+                    return Err(CliError::usage("standard input is empty", hint).into());
+                }
                 files.add("standard input", &text, guess(&text), &mut left)?;
                 continue;
             }
             reject_spreadsheet(path)?;
             let mut found = Vec::new();
-            find(path, 0, &mut found)?;
+            find(path, 0, &mut found, &mut files.skipped)?;
             if found.is_empty() {
                 let message = format!("no .toml or .json files found in {}", path.display());
                 return Err(CliError::usage(
@@ -162,7 +168,12 @@ fn unreadable(path: &Path, error: &std::io::Error) -> anyhow::Error {
 }
 
 /// The file itself, or the .toml and .json files of a directory, sorted by name; hidden ones are skipped.
-fn find(path: &Path, depth: usize, found: &mut Vec<PathBuf>) -> anyhow::Result<()> {
+fn find(
+    path: &Path,
+    depth: usize,
+    found: &mut Vec<PathBuf>,
+    skipped: &mut Vec<PathBuf>,
+) -> anyhow::Result<()> {
     let kind = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
     if !kind.is_dir() {
         found.push(path.to_owned());
@@ -178,10 +189,13 @@ fn find(path: &Path, depth: usize, found: &mut Vec<PathBuf>) -> anyhow::Result<(
         let hidden = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
         // YAML files in a directory mostly belong to other programs: they are read only if they are named.
         let fits = matches!(FileFormat::by_name(&path), Some(FileFormat::Toml | FileFormat::Json));
+        if !hidden && !path.is_dir() && FileFormat::by_name(&path) == Some(FileFormat::Yaml) {
+            skipped.push(path.clone());
+        }
         if hidden || (!path.is_dir() && !fits) || (path.is_dir() && depth >= DEPTH_MAX) {
             continue;
         }
-        find(&path, depth + 1, found)?;
+        find(&path, depth + 1, found, skipped)?;
         if found.len() > FILES_MAX {
             let message = format!("too many files (the limit is {FILES_MAX})");
             return Err(CliError::usage(message, "specify a directory with fewer files").into());
@@ -289,8 +303,10 @@ mod tests {
             ("deep/a.json", r#"{"users": [{"email": "ann@example.org", "name": "Ann"}]}"#),
             (".hidden.toml", "nonsense"),
             ("README.md", "nonsense"),
+            ("c.yaml", "nonsense"),
         ])
         .unwrap();
+        assert!(matches!(&both.skipped[..], [only] if only.ends_with("c.yaml")));
         assert_eq!(both.configuration.users.as_ref().unwrap()[0].name, "Ann");
         assert_eq!(both.configuration.schedules, None);
         assert!(both.locate("services[\"api\"].urgency: bad").contains("b.toml: services"));
