@@ -22,7 +22,7 @@ async fn errors_say_what_to_do() {
     "#);
     assert_snapshot!(world.pd("list --status open").await.snapshot_text(), @r"
     ! error: invalid value 'open' for '--status <STATUS>'
-    !   [possible values: triggered, acknowledged, resolved]
+    !   [possible values: triggered, acknowledged, resolved, held]
     ! 
     ! For more information, try '--help'.
     = 2
