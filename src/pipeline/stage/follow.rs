@@ -131,8 +131,7 @@ impl<S: Stage> Loop<S> {
             {
                 many.dead_peers.record_takeover(from, now, many.stall_timeout);
             }
-            let is_lane = matches!(duty, WorkKind::Lane(_));
-            if !is_lane && self.ownership.takes_over_from(duty).is_some_and(|from| !from.is_nil()) {
+            if self.ownership.takes_over_from(duty).is_some_and(|from| !from.is_nil()) {
                 let waited = now.saturating_sub(self.ownership.stalled_since(duty).unwrap_or(now));
                 let end = self.env.clock.now();
                 self.status.send_modify(|status| {
