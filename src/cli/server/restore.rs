@@ -1,7 +1,7 @@
 //! `pd restore`: restores a backup.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
@@ -51,11 +51,11 @@ const LISTED_MAX: usize = 20;
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
     let staged = if args.from.as_os_str() == "-" {
-        Some(offline::read_stream(&installation, &mut std::io::stdin().lock())?)
+        Some(offline::read_stream(&installation, &mut std::io::stdin().lock(), Path::new("standard input"))?)
     } else if args.from.is_file() {
         let mut file =
             File::open(&args.from).with_context(|| format!("cannot read {}", args.from.display()))?;
-        Some(offline::read_stream(&installation, &mut file)?)
+        Some(offline::read_stream(&installation, &mut file, &args.from)?)
     } else {
         None
     };

@@ -62,8 +62,7 @@ pub fn backup_atomically(of: &Installation, to: &Path) -> Result<Summary, Error>
         return Err(Error::UnfinishedBackup(partial));
     }
     let summary = backup(of, &partial)?;
-    std::fs::rename(&partial, to).map_err(Error::at(to))?;
-    files::sync_dir(disk::parent_dir(to))?;
+    disk::rename_durably(&partial, to).map_err(Error::at(to))?;
     Ok(Summary { path: to.to_owned(), ..summary })
 }
 

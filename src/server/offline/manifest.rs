@@ -53,24 +53,24 @@ impl Manifest {
     pub(super) fn verify(folder: &Path) -> Result<Self, Error> {
         std::fs::metadata(folder).map_err(Error::at(folder))?;
         let path = folder.join(NAME);
-        let not = |path: &Path, reason: String| Error::NotABackup { path: path.to_owned(), reason };
-        let text = std::fs::read(&path).map_err(|error| not(folder, format!("{NAME}: {error}")))?;
+        let incomplete = |reason: String| Error::NotABackup { path: folder.to_owned(), reason };
+        let text = std::fs::read(&path).map_err(|error| incomplete(format!("{NAME}: {error}")))?;
         let manifest: Self =
-            serde_json::from_slice(&text).map_err(|error| not(folder, format!("{NAME}: {error}")))?;
+            serde_json::from_slice(&text).map_err(|error| incomplete(format!("{NAME}: {error}")))?;
         if manifest.format != FORMAT {
             let reason = format!(
                 "the backup has format version {}, but this release supports version {FORMAT}",
                 manifest.format
             );
-            return Err(not(folder, reason));
+            return Err(incomplete(reason));
         }
         for part in &manifest.files {
             let path = folder.join(&part.name);
             if Path::new(&part.name).components().count() != 1 || !path.is_file() {
-                return Err(not(folder, format!("`{}` is missing", part.name)));
+                return Err(incomplete(format!("`{}` is missing", part.name)));
             }
             if files::digest(&path)? != (part.bytes, part.sha256.clone()) {
-                return Err(not(&path, "checksum mismatch".to_owned()));
+                return Err(incomplete(format!("checksum mismatch in `{}`", part.name)));
             }
         }
         Ok(manifest)

@@ -4,7 +4,8 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
-use super::{Error, Installation, checked_backup, files, manifest};
+use super::manifest::{self, Manifest};
+use super::{Error, Installation, checked_backup, files};
 
 /// A backup has its stores, its key and its manifest.
 const FILES_MAX: usize = 16;
@@ -54,11 +55,11 @@ pub fn write_stream(of: &Installation, to: &mut dyn Write) -> Result<(), Error> 
     archive.into_inner().and_then(Write::flush).map_err(broken)
 }
 
-/// Unpacks a stream for a restore, which checks it.
+/// Unpacks a stream for a restore. Errors call it `source`.
 ///
 /// # Errors
-/// It is no tar stream of plain files.
-pub fn read_stream(of: &Installation, from: &mut dyn Read) -> Result<Staged, Error> {
+/// It is not a tar stream of a complete backup.
+pub fn read_stream(of: &Installation, from: &mut dyn Read, source: &Path) -> Result<Staged, Error> {
     files::create_dir(&of.data)?;
     let staged = Staged::new(of)?;
     files::create_dir(staged.path())?;
@@ -73,6 +74,11 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read) -> Result<Staged, Err
         let path = staged.path().join(name);
         io::copy(&mut entry, &mut File::create_new(&path).map_err(Error::at(&path))?).map_err(broken)?;
     }
+    // The restore checks this too, but its error would name the staging directory, which the user has never seen.
+    Manifest::verify(staged.path()).map_err(|error| match error {
+        Error::NotABackup { reason, .. } => Error::NotABackup { path: source.to_owned(), reason },
+        other => other,
+    })?;
     Ok(staged)
 }
 

@@ -168,7 +168,10 @@ async fn a_restore_replaces_only_when_told_and_only_by_what_is_whole() {
     let whole = fs::read(&key).unwrap();
     fs::write(&key, "other").unwrap();
     let damaged = offline::restore(&of, &backup, true).unwrap_err();
-    assert!(matches!(&damaged, Error::NotABackup { path, .. } if *path == key), "{damaged}");
+    assert_eq!(
+        damaged.to_string(),
+        format!("{} is not a complete backup: checksum mismatch in `key`", backup.display())
+    );
     fs::write(&key, whole).unwrap();
     fs::remove_file(backup.join("backup.json")).unwrap();
     assert!(matches!(offline::restore(&of, &backup, true), Err(Error::NotABackup { .. })));

@@ -78,6 +78,8 @@ fn a_backup_goes_through_a_pipe_whole_or_fails() {
     rig.kill9();
     let truncated = ends(&rig, 1, "pd restore --data data --replace - < <(head -c 20000 pd.tar)");
     has(&truncated, &["not a complete tar file", "may be truncated"]);
+    let unrelated = ends(&rig, 1, "touch notes; tar -cf other.tar notes; pd restore --data data other.tar");
+    has(&unrelated, &["error: other.tar is not a complete backup"]);
     run(&rig, "test -e data/pd.db; test ! -e data/backup-stream; pd restore --data from-file pd.tar");
     run(
         &rig,
