@@ -119,7 +119,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         return Err(CliError::failed("canceled; no changes were made").into());
     }
     // First what is most likely to fail, and can be taken back.
+    let mut needs_restart = false;
     if let Some(settings) = settings.filter(|_| of_server.is_some()) {
+        needs_restart = !machine::is_service(&settings.file);
         configure_server(session, &client, &settings).await?;
     }
     let client = session.client().await?;
@@ -136,7 +138,11 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     )));
     session.out.note(&escape(&format!("sending a test page to {user}")));
     let tested = contact::test(session, contact::Test { user: Some(user.clone()), wait: None }).await?;
-    if tested != Exit::Ok {
+    if needs_restart {
+        session.out.warn(&escape(&format!(
+            "the test page did not use the new configuration; restart the server, then run `pd user test {user}`"
+        )));
+    } else if tested != Exit::Ok {
         session.out.note(&escape(&format!(
             "setup is complete, but the test page was not sent; configure a notification provider, then \
              run `pd user test {user}`"

@@ -178,6 +178,8 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
     // No provider is in force before the restart.
     let said = ends(&rig, 1, &format!("rm -r config; printf '{answers}' | pd setup --config server.toml"));
     has(&said, &["found a local server", "[tls] acme = \"letsencrypt\"", "restart the server to apply it"]);
+    has(&said, &["restart the server, then run `pd user test lena@example.org`"]);
+    assert!(!said.contains("configure a notification provider, then"), "{said}");
     let written = run(&rig, "cat server.toml; ls -l twilio-token; pd config check --config server.toml");
     has(
         &written,
