@@ -83,6 +83,9 @@ impl Exit {
 pub(super) const TOKEN_HINT: &str =
     "run `pd login URL`, set PD_TOKEN, or add a token with `pd context add NAME --url URL --token-file FILE`";
 
+const ROUTING_KEY_HINT: &str = "run `pd integration list SERVICE` to find the current key, then update \
+     --routing-key, PD_ROUTING_KEY or the context's `routing_key`";
+
 /// An error that the command line itself detects.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
@@ -218,6 +221,11 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
             Exit::Failed,
             Some("set PD_FROM, or `from` in the context, to a user's email address".to_owned()),
         ),
+        Error::Refused { errors, .. }
+            if errors.iter().any(|text| text.starts_with("Invalid routing key")) =>
+        {
+            (Exit::Failed, Some(ROUTING_KEY_HINT.to_owned()))
+        }
         Error::Refused { .. } => (Exit::Failed, None),
         Error::InvalidResponse { .. } => {
             (Exit::Failed, Some("check that the URL points to a pd server; see `pd context show`".to_owned()))

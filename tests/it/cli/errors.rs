@@ -68,6 +68,7 @@ async fn errors_say_what_to_do() {
     ");
     assert_snapshot!(no_key.pd("trigger x --routing-key 0").await.snapshot_text(), @r"
     ! error: Invalid routing key
+    ! hint: run `pd integration list SERVICE` to find the current key, then update --routing-key, PD_ROUTING_KEY or the context's `routing_key`
     = 1
     ");
     assert_snapshot!(world.pd("trigger ' '").await.snapshot_text(), @r"
