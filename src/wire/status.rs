@@ -13,6 +13,9 @@ use super::tolerant::or_default;
 /// Age from which the oldest work of a stage is overdue.
 pub const OVERDUE_SECONDS: f64 = 30.0;
 
+/// Pending work that is older than this is a backlog. A takeover or a short burst stays below it.
+pub const BACKLOG_AGE: Duration = Duration::from_secs(5);
+
 /// A server reports four times per minute.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(60);
 

@@ -2,16 +2,14 @@
 //! server still pages everyone else.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::notify::ReceiverBacklog;
 use pd_domain::recipient::Recipient;
+use pd_wire::status::BACKLOG_AGE;
 
 use super::StatusSources;
 
-/// A burst to a healthy receiver drains faster than this.
-const HINT_AFTER: Duration = Duration::from_secs(5);
 const HINTS_MAX: usize = 5;
 
 impl StatusSources {
@@ -37,7 +35,7 @@ impl StatusSources {
             };
             format!("{receiver} is not keeping up (notifications queued: {})", backlog.notifications)
         };
-        let lasting = backlogs.iter().filter(|backlog| now.since(backlog.oldest_due) >= HINT_AFTER);
+        let lasting = backlogs.iter().filter(|backlog| now.since(backlog.oldest_due) >= BACKLOG_AGE);
         lasting.take(HINTS_MAX).map(hint).collect()
     }
 }

@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use pd_client::contexts::Prompting;
 use pd_client::{Client, Error, Target, Timeouts};
 use pd_wire::rest::analysis::Check;
-use pd_wire::status::{Process, ProcessReport, Provider, Safeguards, Stage, Status, Store};
+use pd_wire::status::{BACKLOG_AGE, Process, ProcessReport, Provider, Safeguards, Stage, Status, Store};
 use pd_wire::{endpoints, param};
 
 use super::Finding;
@@ -20,8 +20,6 @@ use crate::session::Session;
 /// A larger difference shows wrong times, and pages count as overdue.
 const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(2);
 
-/// Pending work that is older than this is a backlog. A takeover or a short burst stays below it.
-const BACKLOG_SECONDS: f64 = 5.0;
 /// A slower answer is noticeable.
 const SLOW_ANSWER: Duration = Duration::from_secs(1);
 /// Older work is overdue, in seconds.
@@ -358,7 +356,7 @@ fn stage(stage: &Stage) -> Option<Finding> {
     if oldest > OVERDUE_SECONDS {
         return Some(Finding::fail("work", problem, advice));
     }
-    (oldest > BACKLOG_SECONDS).then(|| Finding::warn("work", problem, advice))
+    (oldest > BACKLOG_AGE.as_secs_f64()).then(|| Finding::warn("work", problem, advice))
 }
 
 fn store(store: &Store) -> Finding {
