@@ -82,7 +82,7 @@ impl Destinations {
         let was_failing = self.0.get(to).is_some_and(|limits| !limits.circuit.is_fresh());
         self.record_one(to, reaction, now);
         if to.contact.is_some() {
-            // Further failures of one URL say nothing new about its host.
+            // Further failures of one URL say nothing new about its host. Its own circuit limits how often it is tried.
             let is_repeat = was_failing && reaction == Reaction::Failed;
             self.record_one(&to.provider(), if is_repeat { Reaction::Unknown } else { reaction }, now);
         }
@@ -127,7 +127,7 @@ impl Destinations {
 mod tests {
     use pd_domain::id::IdKey;
 
-    use super::super::breaker::{FAILURES_MAX, PAUSE_FIRST};
+    use super::super::breaker::{FAILURES_MAX, PAUSE_CAP, PAUSE_FIRST};
     use super::*;
 
     const NOW: Duration = Duration::from_secs(100);
@@ -165,5 +165,32 @@ mod tests {
         assert!(destinations.admit(&webhook(11), later).is_err(), "one probe at a time");
         destinations.record(&webhook(10), Reaction::Responded, later);
         assert!(destinations.admit(&webhook(11), later).is_ok());
+    }
+
+    #[test]
+    fn a_long_host_outage_is_probed_at_a_bounded_rate_and_ends_with_one_response() {
+        const CONTACTS: u32 = 20;
+        const MINUTES: u64 = 30;
+        let mut destinations = Destinations::default();
+        let mut attempts_per_minute = Vec::new();
+        for minute in 0..MINUTES {
+            let mut attempts = 0;
+            for second in 0..60 {
+                let now = NOW + Duration::from_secs(minute * 60 + second);
+                for to in (1..=CONTACTS).map(webhook) {
+                    if destinations.admit(&to, now).is_ok() {
+                        attempts += 1;
+                        destinations.record(&to, Reaction::Failed, now);
+                    }
+                }
+            }
+            attempts_per_minute.push(attempts);
+        }
+        assert!(attempts_per_minute.last() <= Some(&CONTACTS), "{attempts_per_minute:?}");
+
+        let recovered = NOW + Duration::from_mins(MINUTES) + PAUSE_CAP;
+        assert!(destinations.admit(&webhook(1), recovered).is_ok());
+        destinations.record(&webhook(1), Reaction::Responded, recovered);
+        assert!((2..=CONTACTS).all(|contact| destinations.admit(&webhook(contact), recovered).is_ok()));
     }
 }
