@@ -202,6 +202,9 @@ pub struct DeliveryMethod {
     pub secret: Option<String>,
     /// Whether delivery is temporarily suspended because requests to the receiver have failed.
     pub temporarily_disabled: bool,
+    /// Why the server's configuration does not allow requests to this URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub blocked_reason: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]

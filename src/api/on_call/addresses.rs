@@ -29,8 +29,7 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Fin
     };
     let teams = view.state.team_channels.values().filter_map(|team| team_channel(view, team, channels));
     let forwards = view.state.forwards.values().filter_map(|forward| {
-        let why = crate::services::forwards::problem(view, forward)
-            .or_else(|| blocked_reason(view, Channel::Webhook, &forward.endpoint))?;
+        let why = crate::services::forwards::problem(view, forward)?;
         Some(finding(
             view.reference(forward.service),
             "forward_fails",
@@ -48,7 +47,7 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Fin
 }
 
 /// Why the server would not connect to an active endpoint.
-fn blocked_reason(view: &View<'_>, channel: Channel, endpoint: &Endpoint) -> Option<String> {
+pub(crate) fn blocked_reason(view: &View<'_>, channel: Channel, endpoint: &Endpoint) -> Option<String> {
     let url = view.keyring.open(&endpoint.key, &endpoint.address).ok().filter(|_| endpoint.active)?;
     view.address_rules.blocked_reason(channel, &url)
 }

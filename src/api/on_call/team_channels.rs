@@ -9,11 +9,13 @@ use pd_domain::subscriber::Subscriber as _;
 use pd_domain::team_channel::TeamChannel;
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_wire::endpoints;
+use pd_wire::rest::contact_method::ContactHealth;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::team_channel as wire;
 use pd_wire::rest::team_channel::TeamChannelUpdate;
 
+use super::addresses::blocked_reason;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{contains, ids_of};
@@ -51,7 +53,10 @@ impl Resource for TeamChannel {
                 .map(|it| view.reference(it.id))
                 .collect(),
             handoffs: self.handoffs.iter().map(|id| view.reference(*id)).collect(),
-            health: health(&self.health, false),
+            health: ContactHealth {
+                blocked_reason: blocked_reason(view, self.channel, &self.endpoint),
+                ..health(&self.health, false)
+            },
         })
     }
 

@@ -1,6 +1,7 @@
 //! `/forwards`: an addition of `pd`.
 
 use pd_base::kind::Kind;
+use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
 use pd_domain::forward::Forward;
 use pd_domain::forward::queue::BACKLOG_AGE_MAX;
@@ -12,6 +13,7 @@ use pd_wire::rest::reference::Reference;
 
 use crate::as_code::requested_forward;
 use crate::as_code::text::enum_name;
+use crate::on_call::addresses::blocked_reason;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::contains;
@@ -58,6 +60,10 @@ impl Resource for Forward {
 }
 
 pub(crate) fn problem(view: &View<'_>, forward: &Forward) -> Option<String> {
+    queue_problem(view, forward).or_else(|| blocked_reason(view, Channel::Webhook, &forward.endpoint))
+}
+
+fn queue_problem(view: &View<'_>, forward: &Forward) -> Option<String> {
     let status = &view.state.forward_queues.get(&forward.id)?.status;
     let skipped = status.last_skipped.as_ref().filter(|(at, _)| view.now.since(*at) < BACKLOG_AGE_MAX);
     let waiting = status.failure.as_ref().map(|why| format!("events are queued: {why}"));

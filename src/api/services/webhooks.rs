@@ -17,6 +17,7 @@ use pd_wire::rest::reference::Reference;
 use pd_wire::webhook as wire;
 use pd_wire::webhook::{Subscription, SubscriptionUpdate};
 
+use crate::on_call::addresses::blocked_reason;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::contains;
@@ -66,6 +67,7 @@ impl Resource for WebhookSubscription {
                 custom_headers: endpoint.headers.iter().map(|(name, _)| header(name)).collect(),
                 secret: None,
                 temporarily_disabled: endpoint.is_disabled(view.now),
+                blocked_reason: blocked_reason(view, Channel::Subscription, endpoint),
             },
             events: self.events.iter().map(ToString::to_string).collect(),
             filter: wire::Filter { kind: format!("{kind}_reference"), id },

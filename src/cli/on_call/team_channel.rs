@@ -137,6 +137,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         return Ok(exit);
     }
     let made = client.submit(endpoints::CREATE_TEAM_CHANNEL.send(One(new))).await?;
+    if let Some(reason) = &made.health.blocked_reason {
+        session.out.warn(&format!("nothing can be posted to this channel yet: {}", escape(reason)));
+    }
     CHANNELS.print(session, &made, |_| {
         if made.handoffs.is_empty() {
             format!("created {name}; to post to it, add `channels = [\"{name}\"]` to an escalation level")

@@ -122,6 +122,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         return Ok(exit);
     }
     let made = client.submit(endpoints::CREATE_FORWARD.send(One(ForwardSettings { key, ..new }))).await?;
+    if let Some(problem) = &made.problem {
+        session.out.warn(&format!("events cannot be forwarded yet: {}", escape(problem)));
+    }
     FORWARDS.print(session, &made, |_| {
         format!("created {}; run `pd forward list` to check delivery", escape(&made.name))
     })

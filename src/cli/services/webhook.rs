@@ -209,6 +209,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         return Ok(exit);
     }
     let made = client.submit(endpoints::CREATE_WEBHOOK.send(One(new))).await?;
+    if let Some(reason) = &made.delivery_method.blocked_reason {
+        session.out.warn(&format!("events cannot be delivered yet: {}", escape(reason)));
+    }
     let secret = made.delivery_method.secret.as_deref().unwrap_or_default();
     WEBHOOKS.print(session, &made, |_| format!("id {}\nsecret {}", escape(&made.head.id), escape(secret)))?;
     if session.out.is_text() && !session.out.is_quiet() {

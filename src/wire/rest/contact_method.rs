@@ -41,7 +41,7 @@ pub struct ContactHealth {
     /// signing in.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sign_in_blocked: bool,
-    /// Why the server's configuration does not allow requests to this contact method's URL.
+    /// Why the server's configuration does not allow requests to this URL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blocked_reason: Option<String>,
     /// The result of the most recent notification: `sent`, `failed` or `unconfirmed`.

@@ -22,7 +22,7 @@ pub struct Forward {
     pub sent: u64,
     /// The number of events that were skipped.
     pub skipped: u64,
-    /// Why events are queued, or why an event was skipped in the last day.
+    /// Why events are queued or cannot be sent, or why an event was skipped in the last day.
     pub problem: Option<String>,
 }
 

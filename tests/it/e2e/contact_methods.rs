@@ -172,13 +172,17 @@ fn a_webhook_that_the_server_may_not_reach_is_reported_before_any_page() {
     let found = findings(&rig, "address_unusable");
     assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.webhook]"), "{found:?}");
     assert_eq!(rig.pd(&["check"]).status.code(), Some(9));
-    rig.ok(&["webhook", "create", "http://127.0.0.1:9/events"]);
+    let create_with_warning = |arguments: &[&str]| {
+        let (_, warning, code) = said(&rig.pd(arguments));
+        assert!(code == Some(0) && warning.contains("yet: the URL has a loopback address"), "{warning}");
+    };
+    create_with_warning(&["webhook", "create", "http://127.0.0.1:9/events"]);
     let found = findings(&rig, "address_unusable");
     assert!(found.len() == 2 && found[1].starts_with("webhook subscription"), "{found:?}");
-    rig.ok(&["forward", "create", "default", "alertmanager", "http://127.0.0.1:9"]);
+    create_with_warning(&["forward", "create", "default", "alertmanager", "http://127.0.0.1:9"]);
     let found = findings(&rig, "forward_fails");
     assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.webhook]"), "{found:?}");
-    rig.ok(&["channel", "create", "ops", "ntfy", "http://127.0.0.1:9/ops"]);
+    create_with_warning(&["channel", "create", "ops", "ntfy", "http://127.0.0.1:9/ops"]);
     let found = findings(&rig, "team_channel_fails");
     assert!(found.len() == 1 && found[0].contains("`allow` in [deliver.ntfy]"), "{found:?}");
 }
