@@ -8,6 +8,9 @@ use pd_wire::rest::reference::AnyObject;
 use pd_wire::tolerant;
 use serde_json::Value;
 
+/// A lowercase word is an ID prefix only if it has this many letters.
+const ID_PREFIX_LETTERS_MIN: usize = 4;
+
 #[derive(Clone, PartialEq, Debug)]
 pub enum NameMatch<'v, T> {
     /// One match of a complete name.
@@ -35,8 +38,13 @@ pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T
         let first_name = object.display_name().and_then(|name| name.split_whitespace().next());
         first_name.into_iter().chain(email.split('@').next()).any(|name| name.to_lowercase() == folded)
     };
-    let begins = |it: &AnyObject| {
-        identifiers(it).any(|name| collapse_spaces(name).to_lowercase().starts_with(&folded))
+    // Every ID starts with P, so a word such as `pd` or `pg` would often match an unrelated object by chance.
+    let is_short_word =
+        typed.len() < ID_PREFIX_LETTERS_MIN && typed.chars().all(|letter| letter.is_ascii_lowercase());
+    let begins = |object: &AnyObject| {
+        identifiers(object)
+            .filter(|name| !is_short_word || *name != object.head.id)
+            .any(|name| collapse_spaces(name).to_lowercase().starts_with(&folded))
     };
     let part = |it: &AnyObject| {
         it.display_name().is_some_and(|name| collapse_spaces(name).to_lowercase().contains(&folded))
@@ -145,6 +153,7 @@ mod tests {
         check(" database  b", &["P000002"], false);
         check("web\u{a0}front", &["PAB0003"], true);
         check("front", &["PAB0003"], false);
+        check("px", &[], false);
         check("ann@", &["PAC0004"], false);
         check("ANN@example.org", &["PAC0004"], true);
         check("Ann <ann@example.org>", &["PAC0004"], true);

@@ -101,7 +101,8 @@ of numbers (4-15, or 4,7,9), unless an incident has that dedup key.
 Refer to services, users, schedules, escalation policies, teams, priorities, heartbeats and calendars by ID, name or
 email address, ignoring case. A unique prefix of any of these, or a unique part of the name, is enough. If it is
 ambiguous, the error lists the matches. `me` is the user who owns the token. Deleting without a confirmation prompt
-requires the full name. Options that take several names accept a comma-separated list.";
+requires the full name. A lowercase word of up to three letters, such as `pd`, is never read as an ID prefix. Options
+that take several names accept a comma-separated list.";
 
 const TIMES: &str = "\
 Options that take a time, such as --start, --at, --since and --until, accept:
