@@ -44,6 +44,16 @@ fn yes_replaces_retyping_a_name_but_only_a_full_one() {
 }
 
 #[test]
+fn an_empty_file_is_not_reported_as_matching_the_server() {
+    let office = office();
+    for script in
+        ["touch empty.yaml; pd apply -f empty.yaml --prune --yes", "echo '# nothing' | pd apply -f -"]
+    {
+        has(&office.ends(2, script), &["the input contains no configuration"]);
+    }
+}
+
+#[test]
 fn a_dry_run_fails_as_the_deletion_would() {
     let office = office();
     office.run(

@@ -75,6 +75,11 @@ impl Files {
                 files.add(&file.display().to_string(), &text, form, &mut left)?;
             }
         }
+        // A failed export leaves an empty file, which would match any server.
+        if files.lists.is_empty() {
+            let hint = "check the command that wrote the input; nothing was changed";
+            return Err(CliError::usage("the input contains no configuration", hint).into());
+        }
         files.configuration =
             from_json(&json!(std::mem::take(&mut files.lists))).map_err(CliError::failed)?;
         Ok(files)
