@@ -524,6 +524,12 @@ const ROWS: &[(&str, &[Row])] = &[
                 "new events are dropped",
             ),
             (
+                "delivery attempts for high-urgency pages, except by email",
+                "domain/notify/limits",
+                "URGENT_ATTEMPTS_MAX",
+                "delivery fails",
+            ),
+            (
                 "delivery attempts for other notifications",
                 "domain/notify/limits",
                 "ATTEMPTS_MAX",

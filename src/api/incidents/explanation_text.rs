@@ -62,7 +62,7 @@ pub(crate) fn reason_text(
         PageReason::Planned { channel, rule, due, delay, .. } => {
             let notification = notification_name(*channel);
             let rule = rule_suffix(*rule);
-            let why = delay.map_or("", delay_suffix);
+            let why = delay.as_ref().map(delay_suffix).unwrap_or_default();
             ("planned", format!("{notification} is due at {}{rule}{why}", view.time(*due)))
         }
         PageReason::Acknowledged => ("acted", "acknowledged the incident".to_owned()),
@@ -166,13 +166,16 @@ fn notification_name(channel: Channel) -> String {
     }
 }
 
-fn delay_suffix(delay: MessageDelay) -> &'static str {
+fn delay_suffix(delay: &MessageDelay) -> String {
     match delay {
-        MessageDelay::Bundled => "; delayed briefly so it can be bundled with other notifications",
+        MessageDelay::Bundled => "; delayed briefly so it can be bundled with other notifications".to_owned(),
         MessageDelay::Limited => {
             "; this contact method reached its hourly limit, so it will be sent with the next bundle"
+                .to_owned()
         }
-        MessageDelay::Retried => "; retrying after a failed attempt",
+        MessageDelay::Retried { error } => {
+            format!("; postponed{}", timeline_text::after_colon(error.as_deref().unwrap_or_default()))
+        }
     }
 }
 

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use pd_base::encoding::shell_quote;
 use pd_base::zone::Zone;
-use pd_domain::subscriber::Endpoint;
 use pd_domain::team_channel::TeamChannel;
 use pd_domain::user::{Channel, ContactMethod, User};
 use pd_wire::rest::analysis::Finding;
@@ -46,15 +45,9 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Fin
         .collect()
 }
 
-/// Why the server would not connect to an active endpoint.
-pub(crate) fn blocked_reason(view: &View<'_>, channel: Channel, endpoint: &Endpoint) -> Option<String> {
-    let url = view.keyring.open(&endpoint.key, &endpoint.address).ok().filter(|_| endpoint.active)?;
-    view.address_rules.blocked_reason(channel, &url)
-}
-
 fn blocked_subscriptions(view: &View<'_>) -> Vec<Finding> {
     let blocked = view.state.webhooks.values().filter_map(|subscription| {
-        let reason = blocked_reason(view, Channel::Subscription, &subscription.endpoint)?;
+        let reason = view.blocked_reason(Channel::Subscription, &subscription.endpoint)?;
         let name = match &*subscription.description {
             "" => subscription.id.to_string(),
             description => format!("{description} ({})", subscription.id),
@@ -85,7 +78,7 @@ fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + '
 
 /// Only a warning: nobody relies on a post to be woken.
 fn team_channel(view: &View<'_>, team: &TeamChannel, channels: &BTreeSet<Channel>) -> Option<Finding> {
-    let why = if let Some(reason) = blocked_reason(view, team.channel, &team.endpoint) {
+    let why = if let Some(reason) = view.blocked_reason(team.channel, &team.endpoint) {
         reason
     } else if channels.contains(&team.channel) {
         let failure = team.health.failure.as_ref().filter(|_| !team.health.is_unconfirmed)?;

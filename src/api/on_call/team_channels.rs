@@ -15,7 +15,6 @@ use pd_wire::rest::reference::Reference;
 use pd_wire::rest::team_channel as wire;
 use pd_wire::rest::team_channel::TeamChannelUpdate;
 
-use super::addresses::blocked_reason;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{contains, ids_of};
@@ -54,7 +53,7 @@ impl Resource for TeamChannel {
                 .collect(),
             handoffs: self.handoffs.iter().map(|id| view.reference(*id)).collect(),
             health: ContactHealth {
-                blocked_reason: blocked_reason(view, self.channel, &self.endpoint),
+                blocked_reason: view.blocked_reason(self.channel, &self.endpoint),
                 ..health(&self.health, false)
             },
         })

@@ -13,7 +13,6 @@ use pd_wire::rest::reference::Reference;
 
 use crate::as_code::requested_forward;
 use crate::as_code::text::enum_name;
-use crate::on_call::addresses::blocked_reason;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::contains;
@@ -60,7 +59,7 @@ impl Resource for Forward {
 }
 
 pub(crate) fn problem(view: &View<'_>, forward: &Forward) -> Option<String> {
-    queue_problem(view, forward).or_else(|| blocked_reason(view, Channel::Webhook, &forward.endpoint))
+    queue_problem(view, forward).or_else(|| view.blocked_reason(Channel::Webhook, &forward.endpoint))
 }
 
 fn queue_problem(view: &View<'_>, forward: &Forward) -> Option<String> {

@@ -17,7 +17,6 @@ use pd_wire::rest::reference::Reference;
 use pd_wire::webhook as wire;
 use pd_wire::webhook::{Subscription, SubscriptionUpdate};
 
-use crate::on_call::addresses::blocked_reason;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::contains;
@@ -67,7 +66,7 @@ impl Resource for WebhookSubscription {
                 custom_headers: endpoint.headers.iter().map(|(name, _)| header(name)).collect(),
                 secret: None,
                 temporarily_disabled: endpoint.is_disabled(view.now),
-                blocked_reason: blocked_reason(view, Channel::Subscription, endpoint),
+                blocked_reason: view.blocked_reason(Channel::Subscription, endpoint),
             },
             events: self.events.iter().map(ToString::to_string).collect(),
             filter: wire::Filter { kind: format!("{kind}_reference"), id },

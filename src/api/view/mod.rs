@@ -38,6 +38,7 @@ use pd_domain::policy::EscalationPolicy;
 use pd_domain::privacy::Viewer;
 use pd_domain::schedule::Schedule;
 use pd_domain::service::{Integration, Service};
+use pd_domain::subscriber::Endpoint;
 use pd_domain::team::Team;
 use pd_domain::user::{Channel, User};
 use pd_pipeline::keyring::Keyring;
@@ -197,6 +198,12 @@ impl<'a> View<'a> {
 
     pub(crate) fn license_id(&self) -> ObjectId {
         self.id_key.built_in(1)
+    }
+
+    /// Why the server would not connect to an active endpoint.
+    pub(crate) fn blocked_reason(&self, channel: Channel, endpoint: &Endpoint) -> Option<String> {
+        let url = self.keyring.open(&endpoint.key, &endpoint.address).ok().filter(|_| endpoint.active)?;
+        self.address_rules.blocked_reason(channel, &url)
     }
 
     /// Most important first.

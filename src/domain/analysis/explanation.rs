@@ -5,6 +5,7 @@
 //! message had is read from the present rules.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
@@ -187,14 +188,14 @@ pub enum MatchedRule {
 }
 
 /// Why a planned message is not sent when its rule says.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MessageDelay {
     /// Another message was sent there a moment ago: the next one has all that is new.
     Bundled,
     /// As many messages were sent there as may be within an hour.
     Limited,
     /// Its provider did not accept it, and is tried again.
-    Retried,
+    Retried { error: Option<Arc<str>> },
 }
 
 /// Why an escalation does not, or did not, continue.
@@ -387,7 +388,7 @@ impl Explainer<'_> {
         let (channel, contact_method) = message.queue_id();
         let held_until = self.notify.held_until(id);
         let delay = if message.first_tried.is_some() && message.is_planned() {
-            Some(MessageDelay::Retried)
+            Some(MessageDelay::Retried { error: message.last_error.clone() })
         } else if held_until.is_none_or(|until| until <= now) {
             None
         } else if self.notify.is_limited(message.queue_id(), now) {

@@ -39,7 +39,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             let alone = message.alone || stands_in_for_first(state, *id, &message, *due);
             insert(state, *id, Notification { due: *due, alone, ..message });
         }
-        Fact::NotificationPostponed { ids, due, tried, .. } => {
+        Fact::NotificationPostponed { ids, due, tried, reason, .. } => {
             for id in ids {
                 let Some(message) = remove(state, *id) else { continue };
                 let (queue, rank) = (message.queue_id(), state.rank(*id));
@@ -47,11 +47,12 @@ pub fn evolve(state: &mut State, fact: &Fact) {
                 message_failed(state, queue, rank);
                 state.counts.postponed += 1;
                 let attempts = message.attempts - u32::from(!tried && message.attempts > 0);
-                insert(
-                    state,
-                    *id,
-                    Notification { due: *due, attempts, progress: Progress::Planned, ..message },
-                );
+                let mut message =
+                    Notification { due: *due, attempts, progress: Progress::Planned, ..message };
+                if *tried || attempts == 0 {
+                    message.last_error = Some(Arc::clone(reason));
+                }
+                insert(state, *id, message);
             }
         }
         Fact::NotificationEnded { id, outcome, at, .. } => {
@@ -200,6 +201,7 @@ fn message(contact: &PageContact, due: Timestamp, may_repeat: bool, alone: bool)
         due,
         attempts: 0,
         first_tried: None,
+        last_error: None,
         progress: Progress::Planned,
     }
 }

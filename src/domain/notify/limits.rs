@@ -44,6 +44,10 @@ pub(crate) const CONTACT_CLAIMS_MAX: u32 = 128;
 /// Maximum number of attempts, for messages that are worth nothing later.
 pub const ATTEMPTS_MAX: u32 = 8;
 
+/// Maximum number of attempts for an urgent notification. It is high enough that [`RETRY_AGE_MAX`] normally ends the
+/// retries, so that a page survives a receiver outage of several minutes.
+pub const URGENT_ATTEMPTS_MAX: u32 = 40;
+
 /// Maximum time from the first to the last attempt.
 pub const RETRY_AGE_MAX: Duration = Duration::from_secs(600);
 

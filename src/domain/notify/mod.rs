@@ -10,10 +10,11 @@ mod id;
 pub mod input;
 pub mod limits;
 pub(crate) mod queue;
+mod receivers;
 pub mod snapshot;
 pub mod state;
 
 pub use evolve::evolve;
 pub use fact::{Fact, FactName};
 pub use id::{InvalidNotificationId, NotificationId};
-pub use queue::ReceiverBacklog;
+pub use receivers::{FailingReceiver, ReceiverBacklog};

@@ -16,7 +16,6 @@ use super::state::{Notification, Progress, State, claim_expires_at};
 use crate::format::legacy::QueueRules;
 use crate::id::ContactMethodId;
 use crate::purpose::Purpose;
-use crate::recipient::Recipient;
 use crate::user::{Channel, Urgency};
 
 /// How important a notification is. An urgent one never waits for ordinary ones.
@@ -107,7 +106,7 @@ impl ContactQueue {
     }
 
     /// Whether nothing more can be claimed until the receiver responds.
-    fn is_full(&self, channel: Channel) -> bool {
+    pub(super) fn is_full(&self, channel: Channel) -> bool {
         !channel.spec().bundles && self.claimed >= CONTACT_CLAIMS_MAX
     }
 
@@ -131,30 +130,6 @@ impl RankQueue {
 
     fn set(&mut self, alone: bool) -> &mut OrdSet<(Timestamp, NotificationId)> {
         if alone { &mut self.alone } else { &mut self.waiting }
-    }
-}
-
-/// Notifications that are due, but wait because their contact method has too many in flight.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ReceiverBacklog {
-    pub recipient: Recipient,
-    pub channel: Channel,
-    pub notifications: usize,
-    pub oldest_due: Timestamp,
-}
-
-impl State {
-    /// The backlogs behind slow receivers, which [`State::ready`] leaves out. The cost grows with their size.
-    pub fn receiver_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
-        let full_queues = self.queues.iter().filter(|((channel, _), queue)| queue.is_full(*channel));
-        full_queues.filter_map(move |((channel, contact), queue)| {
-            let planned =
-                [&queue.urgent.alone, &queue.urgent.waiting, &queue.ordinary.alone, &queue.ordinary.waiting];
-            let due = || planned.into_iter().flat_map(|set| set.iter().take_while(|(due, _)| *due <= now));
-            let (oldest_due, oldest) = *due().min()?;
-            let recipient = Recipient::of(self.pages.get(&oldest.page())?.recipient, *channel, *contact);
-            Some(ReceiverBacklog { recipient, channel: *channel, notifications: due().count(), oldest_due })
-        })
     }
 }
 

@@ -119,6 +119,10 @@ pub struct Notification {
     pub attempts: u32,
     /// When it was first claimed.
     pub first_tried: Option<Timestamp>,
+    /// Why the latest attempt failed or, if there has been none, why it was postponed. It is only reported, so it does not
+    /// matter that older releases drop it from snapshots.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<Arc<str>>,
     pub progress: Progress,
 }
 
@@ -293,6 +297,10 @@ impl Page {
 
     pub fn rank(&self) -> Rank {
         Rank::of(self.purpose, self.urgency)
+    }
+
+    pub fn is_urgent(&self) -> bool {
+        self.rank() == Rank::Urgent
     }
 
     /// Ids of its open notifications.

@@ -50,6 +50,19 @@ impl Breaker {
         }
     }
 
+    /// As [`Self::admit`], but the pause is cut to [`PAUSE_FIRST`], so that a new page does not wait for a minute
+    /// after its receiver has recovered.
+    pub(crate) fn admit_early(&mut self, now: Duration) -> Result<(), Duration> {
+        if let State::Open { until, pause } = self.state {
+            let early = until.min(until.saturating_sub(pause) + PAUSE_FIRST);
+            if now < early {
+                return Err(early.saturating_sub(now));
+            }
+            self.state = State::Open { until: now, pause };
+        }
+        self.admit(now)
+    }
+
     /// The other side answered.
     pub(crate) fn succeeded(&mut self) {
         *self = Self::default();

@@ -44,6 +44,14 @@ pub(super) enum Reaction {
     Unknown,
 }
 
+/// Decides how long an attempt waits while a circuit is open.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Priority {
+    /// An urgent page that has just become due and has never been tried.
+    NewPage,
+    Normal,
+}
+
 struct Limits {
     in_flight: Arc<Semaphore>,
     circuit: Breaker,
@@ -62,13 +70,18 @@ pub(super) struct Destinations(BTreeMap<Destination, Limits>);
 impl Destinations {
     /// Returns the semaphores that an attempt must acquire, narrowest first, or how long to wait before trying again.
     /// An admitted attempt must be [recorded](Self::record).
-    pub(super) fn admit(&mut self, to: &Destination, now: Duration) -> Result<Vec<Arc<Semaphore>>, Duration> {
+    pub(super) fn admit(
+        &mut self,
+        to: &Destination,
+        priority: Priority,
+        now: Duration,
+    ) -> Result<Vec<Arc<Semaphore>>, Duration> {
         self.forget_idle(now);
-        let own = self.admit_one(to, now)?;
+        let own = self.admit_one(to, priority, now)?;
         if to.contact.is_none() {
             return Ok(vec![own]);
         }
-        match self.admit_one(&to.provider(), now) {
+        match self.admit_one(&to.provider(), priority, now) {
             Ok(provider) => Ok(vec![own, provider]),
             Err(wait) => {
                 drop(own);
@@ -93,13 +106,21 @@ impl Destinations {
         self.0.get(to)?.circuit.open_until()
     }
 
-    fn admit_one(&mut self, to: &Destination, now: Duration) -> Result<Arc<Semaphore>, Duration> {
+    fn admit_one(
+        &mut self,
+        to: &Destination,
+        priority: Priority,
+        now: Duration,
+    ) -> Result<Arc<Semaphore>, Duration> {
         let limits = self.0.entry(to.clone()).or_insert_with(|| {
             let channel = to.channel.spec().limits;
             let permits = if to.contact.is_some() { channel.per_contact } else { channel.per_destination };
             Limits { in_flight: Arc::new(Semaphore::new(permits)), circuit: Breaker::default() }
         });
-        limits.circuit.admit(now)?;
+        match priority {
+            Priority::NewPage => limits.circuit.admit_early(now)?,
+            Priority::Normal => limits.circuit.admit(now)?,
+        }
         Ok(Arc::clone(&limits.in_flight))
     }
 
@@ -128,6 +149,7 @@ mod tests {
     use pd_domain::id::IdKey;
 
     use super::super::breaker::{FAILURES_MAX, PAUSE_CAP, PAUSE_FIRST};
+    use super::Priority::{NewPage, Normal};
     use super::*;
 
     const NOW: Duration = Duration::from_secs(100);
@@ -138,7 +160,7 @@ mod tests {
     }
 
     fn fail(destinations: &mut Destinations, to: &Destination) {
-        assert!(destinations.admit(to, NOW).is_ok());
+        assert!(destinations.admit(to, Normal, NOW).is_ok());
         destinations.record(to, Reaction::Failed, NOW);
     }
 
@@ -148,8 +170,8 @@ mod tests {
         for _ in 0..FAILURES_MAX {
             fail(&mut destinations, &webhook(1));
         }
-        assert_eq!(destinations.admit(&webhook(1), NOW).err(), Some(PAUSE_FIRST));
-        assert!(destinations.admit(&webhook(2), NOW).is_ok());
+        assert_eq!(destinations.admit(&webhook(1), Normal, NOW).err(), Some(PAUSE_FIRST));
+        assert!(destinations.admit(&webhook(2), Normal, NOW).is_ok());
     }
 
     #[test]
@@ -158,13 +180,13 @@ mod tests {
         for contact in 1..=FAILURES_MAX {
             fail(&mut destinations, &webhook(contact));
         }
-        assert_eq!(destinations.admit(&webhook(10), NOW).err(), Some(PAUSE_FIRST));
+        assert_eq!(destinations.admit(&webhook(10), Normal, NOW).err(), Some(PAUSE_FIRST));
 
         let later = NOW + PAUSE_FIRST;
-        assert!(destinations.admit(&webhook(10), later).is_ok());
-        assert!(destinations.admit(&webhook(11), later).is_err(), "one probe at a time");
+        assert!(destinations.admit(&webhook(10), Normal, later).is_ok());
+        assert!(destinations.admit(&webhook(11), Normal, later).is_err(), "one probe at a time");
         destinations.record(&webhook(10), Reaction::Responded, later);
-        assert!(destinations.admit(&webhook(11), later).is_ok());
+        assert!(destinations.admit(&webhook(11), Normal, later).is_ok());
     }
 
     #[test]
@@ -178,7 +200,7 @@ mod tests {
             for second in 0..60 {
                 let now = NOW + Duration::from_secs(minute * 60 + second);
                 for to in (1..=CONTACTS).map(webhook) {
-                    if destinations.admit(&to, now).is_ok() {
+                    if destinations.admit(&to, Normal, now).is_ok() {
                         attempts += 1;
                         destinations.record(&to, Reaction::Failed, now);
                     }
@@ -189,8 +211,30 @@ mod tests {
         assert!(attempts_per_minute.last() <= Some(&CONTACTS), "{attempts_per_minute:?}");
 
         let recovered = NOW + Duration::from_mins(MINUTES) + PAUSE_CAP;
-        assert!(destinations.admit(&webhook(1), recovered).is_ok());
+        assert!(destinations.admit(&webhook(1), Normal, recovered).is_ok());
         destinations.record(&webhook(1), Reaction::Responded, recovered);
-        assert!((2..=CONTACTS).all(|contact| destinations.admit(&webhook(contact), recovered).is_ok()));
+        assert!(
+            (2..=CONTACTS).all(|contact| destinations.admit(&webhook(contact), Normal, recovered).is_ok())
+        );
+    }
+
+    #[test]
+    fn a_new_page_probes_a_paused_url_after_the_shortest_pause() {
+        let (mut destinations, to) = (Destinations::default(), webhook(1));
+        let mut failed_at = NOW;
+        for _ in 0..2 * FAILURES_MAX {
+            failed_at = destinations.open_until(&to).unwrap_or(NOW);
+            assert!(destinations.admit(&to, Normal, failed_at).is_ok());
+            destinations.record(&to, Reaction::Failed, failed_at);
+        }
+        assert_eq!(destinations.admit(&to, Normal, failed_at).err(), Some(PAUSE_CAP));
+        assert_eq!(destinations.admit(&to, NewPage, failed_at).err(), Some(PAUSE_FIRST));
+
+        let later = failed_at + PAUSE_FIRST;
+        assert!(destinations.admit(&to, Normal, later).is_err());
+        assert!(destinations.admit(&to, NewPage, later).is_ok());
+        assert!(destinations.admit(&to, NewPage, later).is_err(), "one probe at a time");
+        destinations.record(&to, Reaction::Responded, later);
+        assert!(destinations.admit(&to, Normal, later).is_ok());
     }
 }

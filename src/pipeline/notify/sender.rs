@@ -18,7 +18,7 @@ use pd_domain::id::IncidentNumber;
 use pd_domain::incidents;
 use pd_domain::incidents::fact::PageContact;
 use pd_domain::notify::input::{AttemptOutcome, Input};
-use pd_domain::notify::limits::CLAIM_DEADLINE;
+use pd_domain::notify::limits::{CLAIM_DEADLINE, PROVIDER_PATIENCE};
 use pd_domain::notify::state::State;
 use pd_domain::notify::{Fact, NotificationId};
 use pd_domain::purpose::Purpose;
@@ -32,7 +32,7 @@ use uuid::Uuid;
 
 use super::attempt::{self, Attempted, ClaimResult};
 use super::compose::{self, Links};
-use super::destinations::{Destination, Destinations, Reaction};
+use super::destinations::{Destination, Destinations, Priority, Reaction};
 use super::events::EventLoader;
 use super::metrics::Metrics;
 use super::recipient::unsubscribed;
@@ -82,6 +82,7 @@ pub(super) struct Claim {
     pub(super) may_repeat: bool,
     /// Whether any of it was tried before.
     pub(super) retry: bool,
+    pub(super) priority: Priority,
     pub(super) deadline: Timestamp,
     /// The latest time of the deadline, in monotonic time.
     pub(super) give_up_at: Duration,
@@ -103,6 +104,10 @@ impl Claim {
             |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page())?));
         let known: Vec<_> = ids.iter().filter_map(known).collect();
         let (_, message, page) = known.first()?;
+        // Older pages wait for the whole pause. Otherwise a large backlog would be claimed again every few seconds.
+        let is_recent = |first_claim| deadline.since(first_claim) < CLAIM_DEADLINE + PROVIDER_PATIENCE;
+        let is_new_page =
+            page.is_urgent() && message.attempts == 1 && message.first_tried.is_some_and(is_recent);
         Some(Self {
             items: known
                 .iter()
@@ -118,6 +123,7 @@ impl Claim {
             may_repeat: known.iter().any(|(_, message, page)| message.may_repeat || page.may_repeat),
             // This attempt is counted already.
             retry: known.iter().any(|(_, message, _)| message.attempts > 1),
+            priority: if is_new_page { Priority::NewPage } else { Priority::Normal },
             deadline,
             give_up_at: monotonic + CLAIM_DEADLINE,
         })
@@ -333,10 +339,10 @@ impl Task {
                 AttemptOutcome::NotTried { after, reason },
             ));
         }
-        let mut queues = match self.destinations.admit(&destination, now) {
+        let mut queues = match self.destinations.admit(&destination, claim.priority, now) {
             Ok(queues) => queues,
             Err(after) => {
-                let reason = Arc::from("the endpoint is not responding; retrying later");
+                let reason = Arc::from("earlier notifications to this endpoint failed");
                 return Some(ClaimResult::without_sending(
                     claim,
                     permit,

@@ -162,7 +162,12 @@ impl Collector for StatusCollector {
         )?;
         let heartbeats = heartbeats(&state);
         family(&mut encoder, "heartbeats", "Heartbeats by status.", heartbeats)?;
-        family(&mut encoder, "messages", "Messages that this process attempted to send.", self.sent())?;
+        family(
+            &mut encoder,
+            "messages",
+            "Send attempts by this process. Temporary errors count as postponed, and permanent ones as failed.",
+            self.sent(),
+        )?;
         self.load(&process, &mut encoder)?;
         self.promise(&state, &mut encoder)?;
         self.outlook(&mut encoder)?;

@@ -8,9 +8,9 @@ pub(crate) mod local_monitor_host;
 pub(crate) mod metrics;
 mod outages;
 pub(crate) mod peers;
+mod receivers;
 pub(crate) mod recorder;
 pub(crate) mod sign_of_life;
-mod slow_receivers;
 pub(crate) mod unrecorded;
 
 use std::sync::Arc;
@@ -101,7 +101,7 @@ impl StatusSources {
         let mut hints: Vec<String> = late
             .map(|stage| format!("the {} stage is {:.0} s behind", stage.name, stage.oldest_undone_seconds))
             .collect();
-        hints.extend(self.slow_receiver_hints(&backlogs, now));
+        hints.extend(self.receiver_hints(&backlogs, now));
         hints.extend(self.problem.borrow().clone());
         hints.extend(self.reload_hint.borrow().clone());
         hints.extend(

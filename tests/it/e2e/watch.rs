@@ -156,6 +156,34 @@ fn a_slow_webhook_is_named_and_opens_an_incident_even_if_the_service_was_deleted
 }
 
 #[test]
+fn a_failing_webhook_is_named_with_its_error_and_is_an_incident_until_it_recovers() {
+    let mut world = Fixture::prepare(|_| String::new());
+    world.rig.up();
+    server::page_by_webhook(&world.rig, &world.hook.url());
+    world.hook.reply_with(http::Reply::Status(500));
+    assert_eq!(world.rig.trigger("disk full").status, 202);
+
+    let problem = "the webhook of user ann is failing";
+    let prints = |arguments: &[&str], expected: &str| {
+        String::from_utf8(world.rig.pd(arguments).stdout).unwrap().contains(expected)
+    };
+    world.rig.wait_until("the status names the receiver", TIMEOUT, || prints(&["status"], problem));
+    world.rig.wait_until("the explanation has the error", TIMEOUT, || {
+        prints(&["explain", "1"], "postponed: the endpoint returned 500")
+    });
+    world.rig.wait_until("there is an incident", TIMEOUT, || !world.own_incidents("pd/receivers").is_empty());
+    let (title, _) = world.own_incidents("pd/receivers").remove(0);
+    assert!(title.starts_with(problem) && title.contains("the endpoint returned 500"), "{title}");
+
+    world.hook.reply_with(http::Reply::Status(200));
+    // Acknowledging cancels the queued retries, which could otherwise wait for a minute or two.
+    world.rig.ok(&["ack", "1", "2"]);
+    world.rig.wait_until("the incident is resolved", TIMEOUT, || {
+        world.own_incidents("pd/receivers").iter().all(|(_, is_open)| !is_open)
+    });
+}
+
+#[test]
 fn a_provider_that_does_not_answer_is_an_incident_until_it_does() {
     let mut world = Fixture::prepare(|_| "provider_failures = 3\n".to_owned());
     world.rig.up();

@@ -37,7 +37,9 @@ fn tell(world: &World, person: &UserExplanation) -> String {
                 format!("{channel:?} {fate}{ruled}")
             }
             PageReason::Planned { channel, due, delay, .. } => {
-                let delay = delay.map_or(String::new(), |delay| format!(" {}: {delay:?}", since_start(*due)));
+                let delay = delay
+                    .as_ref()
+                    .map_or(String::new(), |delay| format!(" {}: {delay:?}", since_start(*due)));
                 format!("{channel:?} planned{delay}")
             }
             PageReason::NotOnCall { level, instead, absent, .. } => {

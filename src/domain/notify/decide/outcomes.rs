@@ -42,10 +42,13 @@ impl Draft {
                 self.end_all(&ids, &failed(reason));
             }
             AttemptOutcome::NotTried { after, reason } => {
+                // The receiver's error is the cause of giving up, not the limit that held back this attempt.
+                let last_error =
+                    ids.iter().find_map(|id| self.state.notifications.get(id)?.last_error.clone());
                 self.try_again(
                     &ids,
                     &RetryPlan { reason, after: *after, chance: Some(chance), tried: false },
-                    &failed(reason),
+                    &failed(last_error.as_ref().unwrap_or(reason)),
                 );
             }
             AttemptOutcome::Retry { after, reason } => {
@@ -120,7 +123,9 @@ impl Draft {
     fn try_again(&mut self, ids: &[NotificationId], again: &RetryPlan<'_>, otherwise: &NotifyOutcome) {
         let within = |id: &NotificationId| {
             let message = self.state.notifications.get(id);
-            message.is_some_and(|it| retry::within_budget(it, self.now)) && !self.is_test(*id)
+            let rank = self.state.rank(*id);
+            message.is_some_and(|message| retry::within_budget(message, rank, again.tried, self.now))
+                && !self.is_test(*id)
         };
         let (planned, over): (Vec<_>, Vec<_>) = ids.iter().copied().partition(within);
         let attempts =

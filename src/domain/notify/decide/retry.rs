@@ -6,18 +6,23 @@ use pd_base::time::Timestamp;
 
 use crate::notify::limits::{
     ATTEMPTS_MAX, BLOCKING_DELAY_MAX, MAIL_ATTEMPTS_MAX, MAIL_RETRY_AGE_MAX, MAIL_RETRY_CAP, RETRY_AFTER_MAX,
-    RETRY_AGE_MAX, RETRY_BASE, RETRY_CAP,
+    RETRY_AGE_MAX, RETRY_BASE, RETRY_CAP, URGENT_ATTEMPTS_MAX,
 };
+use crate::notify::queue::Rank;
 use crate::notify::state::Notification;
 
-/// Whether there may be another attempt.
-pub(super) fn within_budget(message: &Notification, now: Timestamp) -> bool {
+/// Whether there may be another attempt. `was_tried` is false if the latest claim never reached a provider.
+pub(super) fn within_budget(message: &Notification, rank: Rank, was_tried: bool, now: Timestamp) -> bool {
     let age = message.first_tried.map_or(Duration::ZERO, |first| now.since(first));
+    let attempts = message.attempts.saturating_sub(u32::from(!was_tried));
     if message.contact.channel.spec().is_patient {
-        message.attempts < MAIL_ATTEMPTS_MAX && age < MAIL_RETRY_AGE_MAX
-    } else {
-        message.attempts < ATTEMPTS_MAX && age < RETRY_AGE_MAX
+        return attempts < MAIL_ATTEMPTS_MAX && age < MAIL_RETRY_AGE_MAX;
     }
+    let attempts_max = match rank {
+        Rank::Urgent => URGENT_ATTEMPTS_MAX,
+        Rank::Ordinary => ATTEMPTS_MAX,
+    };
+    attempts < attempts_max && age < RETRY_AGE_MAX
 }
 
 /// Whether the next attempt is so far away that nobody waits for it.

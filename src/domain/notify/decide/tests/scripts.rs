@@ -5,6 +5,7 @@ mod failover;
 mod migration;
 mod order;
 mod reports;
+mod retries;
 mod slow_provider;
 
 use super::*;
@@ -283,18 +284,6 @@ fn attempts_that_failed() {
             (600.0, vec![retry("1-0")], "failed 1-0; unreached 1"),
         ],
     );
-}
-
-#[test]
-fn given_up_after_eight_attempts() {
-    let mut script = vec![(0.0, vec![Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0")];
-    for attempt in 1..8 {
-        let seconds = f64::from(attempt);
-        script.push((seconds, vec![retry("1-0")], "postpone 1-0 700ms"));
-        script.push((seconds + 0.8, vec![Offer(US, ROOM)], "us claims 1-0"));
-    }
-    script.push((20.0, vec![retry("1-0")], "failed 1-0; unreached 1"));
-    check("eight attempts", true, script);
 }
 
 #[test]

@@ -1,0 +1,77 @@
+//! How long a failing notification is retried, and how the failure is reported.
+
+use super::*;
+use crate::notify::limits::{ATTEMPTS_MAX, URGENT_ATTEMPTS_MAX};
+
+type Script = Vec<(f64, Vec<In>, &'static str)>;
+
+/// Fails all attempts before the given one, which is left claimed.
+fn until_attempt(page: In, attempt: u32) -> Script {
+    let mut script = vec![(0.0, vec![page, Offer(US, ROOM)], "page 1; us claims 1-0")];
+    for failed in 1..attempt {
+        let seconds = f64::from(failed);
+        script.push((seconds, vec![retry("1-0")], "postpone 1-0 700ms"));
+        script.push((seconds + 0.8, vec![Offer(US, ROOM)], "us claims 1-0"));
+    }
+    script
+}
+
+fn throttled(ids: &'static str) -> In {
+    In::Outcome(ids, US, AttemptOutcome::NotTried { after: Duration::ZERO, reason: Arc::from("throttled") })
+}
+
+fn state_after(facts: &[Fact]) -> State {
+    let mut state = new_state();
+    for fact in facts {
+        crate::notify::evolve(&mut state, fact);
+    }
+    state
+}
+
+#[test]
+fn urgent_pages_get_more_attempts_than_other_notifications() {
+    for (page, attempts) in
+        [(Low(1, &[(0, SMS)]), ATTEMPTS_MAX), (Page(1, &[(0, SMS)], &[]), URGENT_ATTEMPTS_MAX)]
+    {
+        let mut script = until_attempt(page, attempts);
+        script.push((f64::from(attempts), vec![retry("1-0")], "failed 1-0; unreached 1"));
+        check("attempts", true, script);
+    }
+}
+
+#[test]
+fn a_throttled_claim_does_not_use_up_the_last_attempt() {
+    let mut script = until_attempt(Low(1, &[(0, HOOK)]), ATTEMPTS_MAX);
+    script.push((8.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
+    script.push((9.0, vec![Offer(US, ROOM)], "us claims 1-0"));
+    script.push((10.0, vec![sent("1-0")], "sent 1-0; reached 1"));
+    check("throttled", true, script);
+}
+
+#[test]
+fn an_abandoned_page_reports_the_error_of_its_receiver() {
+    let mut script = until_attempt(Page(1, &[(0, HOOK)], &[]), 2);
+    script.push((2.0, vec![throttled("1-0")], "postpone 1-0 700ms"));
+    script.push((599.0, vec![Offer(US, ROOM)], "us claims 1-0"));
+    script.push((600.0, vec![throttled("1-0")], "failed 1-0; unreached 1"));
+    let facts = check_from(new_state(), "abandoned", true, script);
+    let outcome = facts.iter().find_map(|fact| match fact {
+        Fact::NotificationEnded { outcome, .. } => Some(outcome),
+        _ => None,
+    });
+    assert_eq!(outcome, Some(&NotifyOutcome::Failed { reason: Arc::from("refused") }));
+}
+
+#[test]
+fn only_urgent_pages_to_a_url_make_a_failing_receiver() {
+    for (page, expected) in [
+        (Page(1, &[(0, HOOK)], &[]), vec![(at(0.0), Arc::from("refused"))]),
+        (Low(1, &[(0, HOOK)]), vec![]),
+        (Page(1, &[(0, SMS)], &[]), vec![]),
+    ] {
+        let facts = check_from(new_state(), "failing", false, until_attempt(page, 3));
+        let failing = state_after(&facts).failing_receivers();
+        let found: Vec<_> = failing.into_iter().map(|receiver| (receiver.since, receiver.error)).collect();
+        assert_eq!(found, expected);
+    }
+}

@@ -1,0 +1,84 @@
+//! Finds receivers that are slow or failing, for the server's status and self-monitoring.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use super::state::State;
+use crate::channel::Provider;
+use crate::recipient::Recipient;
+use crate::user::Channel;
+
+/// Notifications that are due, but wait because their contact method has too many in flight.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ReceiverBacklog {
+    pub recipient: Recipient,
+    pub channel: Channel,
+    pub notifications: usize,
+    pub oldest_due: Timestamp,
+}
+
+/// A URL whose urgent notifications are being retried, and have not arrived by another contact method either.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FailingReceiver {
+    pub recipient: Recipient,
+    pub channel: Channel,
+    pub notifications: usize,
+    /// When the oldest of these notifications was first tried.
+    pub since: Timestamp,
+    /// The latest error of that notification.
+    pub error: Arc<str>,
+}
+
+impl State {
+    /// The backlogs behind slow receivers, which [`State::ready`] leaves out. The cost grows with their size.
+    pub fn receiver_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
+        let full_queues = self.queues.iter().filter(|((channel, _), queue)| queue.is_full(*channel));
+        full_queues.filter_map(move |((channel, contact), queue)| {
+            let planned =
+                [&queue.urgent.alone, &queue.urgent.waiting, &queue.ordinary.alone, &queue.ordinary.waiting];
+            let (oldest_due, oldest) = *planned.iter().filter_map(|set| set.get_min()).min()?;
+            let due = planned.into_iter().flat_map(|set| set.iter().take_while(|(due, _)| *due <= now));
+            let recipient = Recipient::of(self.pages.get(&oldest.page())?.recipient, *channel, *contact);
+            let notifications = due.count();
+            (notifications > 0).then_some(ReceiverBacklog {
+                recipient,
+                channel: *channel,
+                notifications,
+                oldest_due,
+            })
+        })
+    }
+
+    /// The longest failing first. Channels with a shared provider are left out, because the provider is monitored as a
+    /// whole. The cost grows with the number of open notifications.
+    pub fn failing_receivers(&self) -> Vec<FailingReceiver> {
+        let mut by_contact = BTreeMap::new();
+        for (id, notification) in &self.notifications {
+            let (Some(error), Some(since)) = (&notification.last_error, notification.first_tried) else {
+                continue;
+            };
+            let Some(page) = self.pages.get(&id.page()) else { continue };
+            let (channel, contact) = notification.queue_id();
+            if channel.spec().provider != Provider::PerAddress || !page.is_urgent() || page.reached {
+                continue;
+            }
+            let receiver = by_contact.entry(contact).or_insert_with(|| FailingReceiver {
+                recipient: Recipient::of(page.recipient, channel, contact),
+                channel,
+                notifications: 0,
+                since,
+                error: Arc::clone(error),
+            });
+            receiver.notifications += 1;
+            if since < receiver.since {
+                receiver.since = since;
+                receiver.error = Arc::clone(error);
+            }
+        }
+        let mut receivers: Vec<_> = by_contact.into_values().collect();
+        receivers.sort_by_key(|receiver| receiver.since);
+        receivers
+    }
+}
