@@ -44,6 +44,8 @@ pub enum Error {
     NoRoom { path: PathBuf, free: u64, needed: u64 },
     #[error("cannot stream the backup: {0}")]
     Stream(String),
+    #[error("{} is not a tar file", .0.display())]
+    NotTar(PathBuf),
     #[error("the backup is not a complete tar file: {0}")]
     UnreadableTar(io::Error),
     #[error("the backup does not match [store]: {0}")]
@@ -122,6 +124,7 @@ impl Error {
             Self::InUse(_) | Self::Open(pd_store::sqlite::journal::OpenError::Locked { .. }) => {
                 "stop the server first"
             }
+            Self::NotTar(_) => "specify the output of `pd backup`; if it is compressed, decompress it first",
             Self::NotABackup { .. } => "specify a directory created by `pd backup`, or try an older backup",
             Self::StoresDiffer(_) => {
                 "configure [store] as it was when the backup was made, with one file for each file in the backup"

@@ -64,7 +64,10 @@ pub fn read_stream(of: &Installation, from: &mut dyn Read, source: &Path) -> Res
     let staged = Staged::new(of)?;
     files::create_dir(staged.path())?;
     for (count, entry) in tar::Archive::new(from).entries().map_err(broken)?.enumerate() {
-        let mut entry = entry.map_err(Error::UnreadableTar)?;
+        // The error for a file of another type quotes its content, which may be binary or secret.
+        let unreadable =
+            |error| if count == 0 { Error::NotTar(source.to_owned()) } else { Error::UnreadableTar(error) };
+        let mut entry = entry.map_err(unreadable)?;
         if count >= FILES_MAX {
             return Err(Error::Stream("the archive contains too many files".to_owned()));
         }

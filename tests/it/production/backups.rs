@@ -80,6 +80,8 @@ fn a_backup_goes_through_a_pipe_whole_or_fails() {
     has(&truncated, &["not a complete tar file", "may be truncated"]);
     let unrelated = ends(&rig, 1, "touch notes; tar -cf other.tar notes; pd restore --data data other.tar");
     has(&unrelated, &["error: other.tar is not a complete backup"]);
+    let compressed = ends(&rig, 1, "gzip -k pd.tar; pd restore --data data pd.tar.gz");
+    has(&compressed, &["error: pd.tar.gz is not a tar file\n", "decompress it first"]);
     run(&rig, "test -e data/pd.db; test ! -e data/backup-stream; pd restore --data from-file pd.tar");
     run(
         &rig,
