@@ -342,6 +342,10 @@ pub struct Escalation {
     /// Whether all rounds are completed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exhausted: bool,
+    /// Whether the present level reached nobody. Outside a decision, this means that the whole round did, and that the
+    /// next one starts at `next_at`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreached: bool,
     /// Pages of the present level.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pages: Vec<LevelPage>,
@@ -357,12 +361,19 @@ pub struct Escalation {
     /// How often the assignees of a manual page have been paged.
     #[serde(default, skip_serializing_if = "is_default")]
     pub attempts: u8,
-    /// Whether the last resort was paged since the escalation began.
+    /// Whether the last resort was paged in the present round.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fallback: bool,
     /// Users to whom the outcome of a message is unknown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsure: Vec<UnconfirmedDelivery>,
+}
+
+impl Escalation {
+    /// Whether the policy has no level left to page, at least until its next round.
+    pub fn is_out_of_levels(&self) -> bool {
+        self.exhausted || self.unreached
+    }
 }
 
 /// A user to whom the outcome of a message is unknown.

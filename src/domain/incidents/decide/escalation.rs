@@ -55,10 +55,11 @@ pub(super) fn enter_level_with(
                 (level, has_gone_back) = (earlier, true);
                 continue;
             }
-            // If no level of this round was waited for, the next round would end the same way at once.
-            let hopeless = reason == EscalateReason::NobodyReached && !incident.escalation.waited;
-            if hopeless || policy.is_none_or(|policy| round >= policy.num_loops) {
+            if policy.is_none_or(|policy| round >= policy.num_loops) {
                 return exhaust(draft, number);
+            }
+            if reason == EscalateReason::NobodyReached && !incident.escalation.waited {
+                return postpone_next_round(draft, &incident);
             }
             (level, round) = (1, round + 1);
             continue;
@@ -169,6 +170,17 @@ fn purpose(reason: EscalateReason) -> Purpose {
         EscalateReason::Reopened => Purpose::Reopened,
         EscalateReason::ShiftEnded => Purpose::Reassigned,
     }
+}
+
+/// Handles a round in which every level reached nobody. An immediate repeat would fail the same way, but a receiver may
+/// recover or a shift may start, so the next round begins when the last level's timer expires.
+fn postpone_next_round(draft: &mut Draft, incident: &Incident) {
+    // Whoever sent a manual page is waiting for the result.
+    if incident.is_manual_page || incident.escalation.next_at.is_none() {
+        return exhaust(draft, incident.number);
+    }
+    draft.cancel_page(incident.number);
+    page_last_resort(draft, incident.number);
 }
 
 /// Ends the escalation after the last round.

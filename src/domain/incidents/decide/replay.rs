@@ -45,7 +45,7 @@ pub(super) fn page_if_fired_again(
         if incident.status_changed_at <= alert.latest_at.plus(CLOCK_SKEW_MAX) {
             acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::FiredAgain);
         }
-    } else if incident.escalation.exhausted && incident.hold.is_none() {
+    } else if incident.escalation.is_out_of_levels() && incident.hold.is_none() {
         escalation::enter_level(draft, number, 1, 0, EscalateReason::Reopened, by);
     }
 }

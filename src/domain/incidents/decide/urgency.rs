@@ -124,7 +124,7 @@ pub(super) fn raise(
     }
     if incident.status == Status::Acknowledged {
         acknowledgement::remind(draft, number);
-    } else if incident.escalation.exhausted {
+    } else if incident.escalation.is_out_of_levels() {
         // All levels have been paged already, so the policy starts over.
         draft.emit(Fact::PagesRecalled { number, reason: CancelReason::UrgencyRaised, at });
         escalation::enter_level(draft, number, 1, 0, EscalateReason::Requested, by);

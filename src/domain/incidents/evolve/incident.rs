@@ -179,18 +179,19 @@ pub(super) fn enter_level(escalation: &mut Escalation, level: u8, round: u8, rea
         );
     if anew {
         escalation.reached = false;
-        escalation.fallback = false;
         escalation.by_hand = false;
         escalation.attempts = 0;
     }
     if anew || round != escalation.round {
         escalation.waited = false;
+        escalation.fallback = false;
     } else if reason == EscalateReason::Timeout {
         escalation.waited = true;
     }
     escalation.level = level;
     escalation.round = round;
     escalation.exhausted = false;
+    escalation.unreached = false;
     escalation.pages.clear();
 }
 

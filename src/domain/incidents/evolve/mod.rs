@@ -360,6 +360,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             record_actor(incident, Agent::Service(incident.service), at);
             incident.escalation.next_at = None;
             incident.escalation.exhausted = true;
+            incident.escalation.unreached = false;
             write_own(incident, at, LogEntryKind::PathExhausted);
         }),
         Fact::FallbackPaged { number, user, at } => change(state, number, at, |incident| {
@@ -369,6 +370,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             write_own(incident, at, LogEntryKind::FallbackPaged { user });
         }),
         Fact::NobodyReached { number, level, reason, at } => change(state, number, at, |incident| {
+            incident.escalation.unreached |= level > 0 && !incident.escalation.exhausted;
             write_own(incident, at, LogEntryKind::NobodyReached { level, reason });
         }),
         Fact::IncidentAssigned { number, by, ref users, at } => change(state, number, at, |incident| {

@@ -184,12 +184,6 @@ fn the_last_resort_is_paged_once_when_nobody_was_reached() {
          2m: #1 level 2: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve
          3m: #1 level 0: EveryMessageFailed",
     );
-    // Rounds are not repeated when none of the levels could be waited for.
-    check(
-        "policy ann 5m / nobody 5m x9; silent ann; 0m trigger db; 9h",
-        "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 nobody, \
-         #1 level 2: NobodyOnCall, #1 last resort eve, #1 exhausted, page eve",
-    );
     // Nobody can be reached: that is recorded, and the escalation ends.
     check(
         "silent ann; silent bob; silent eve; 0m trigger db; 9h",
@@ -208,6 +202,26 @@ fn the_last_resort_is_paged_once_when_nobody_was_reached() {
         "0m: #1 opened, #1 level 1 eve, page eve
          1m: #1 level 1: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve (maybe again)
          2m: #1 level 0: EveryMessageFailed",
+    );
+}
+
+#[test]
+fn a_round_that_reaches_nobody_is_repeated_after_the_delay_of_its_last_level() {
+    // The last resort is paged immediately, and not again once reached.
+    check(
+        "policy ann 5m / nobody 10m x1; silent ann; 0m trigger db; 1m page 1 reached; 9h",
+        "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 nobody, \
+         #1 level 2: NobodyOnCall, #1 last resort eve, page eve
+         10m: #1 level 1 round 1 ann, #1 level 1: NoContactMethod, #1 level 2 round 1 nobody, \
+         #1 level 2: NobodyOnCall, #1 exhausted",
+    );
+    // A receiver that has recovered gets the next round's page.
+    check(
+        "policy eve 5m x1; 0m trigger db; 1m page 1 failed; 6m page 2 reached; 9h",
+        "0m: #1 opened, #1 level 1 eve, page eve
+         1m: #1 level 1: EveryMessageFailed
+         5m: #1 level 1 round 1 eve, page eve
+         10m: #1 exhausted",
     );
 }
 

@@ -252,7 +252,7 @@ fn page_again(draft: &mut Draft, number: IncidentNumber, before: &UndoState, sin
         return;
     }
     let pages = &before.escalation.pages;
-    if pages.is_empty() && !before.escalation.exhausted {
+    if pages.is_empty() && !before.escalation.is_out_of_levels() {
         // It was acknowledged in the batch that opened or escalated it, so nobody has been paged yet.
         return draft.page_later(number, Purpose::Triggered);
     }
