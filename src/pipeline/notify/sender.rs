@@ -419,7 +419,19 @@ impl Task {
             (false, true) => Reaction::Failed,
             (false, false) => Reaction::Unknown,
         };
+        let was_closed = self.destinations.open_until(destination).is_none();
         self.destinations.record(destination, reaction, now);
+        if was_closed && self.destinations.open_until(destination).is_some() {
+            let error = asked.clone().find_map(|outcome| match outcome {
+                AttemptOutcome::Retry { reason, .. } | AttemptOutcome::Unknown { reason } => Some(&**reason),
+                _ => None,
+            });
+            tracing::warn!(
+                channel = channel.name(),
+                error,
+                "backing off from a receiver after repeated failures"
+            );
+        }
         if one_provider {
             // While its circuit is open, nothing needs to be claimed.
             self.capacity.note_circuit(channel, self.destinations.open_until(destination));

@@ -56,8 +56,8 @@ pub struct HealthSample {
     pub relays: Vec<(String, Option<String>)>,
     /// Each other provider that messages can be sent by, and what keeps it from sending until somebody changes something.
     pub blocked_providers: Vec<(String, Option<String>)>,
-    /// Of the users' own URLs, the one that has been failing longest: for how long, and a description.
-    pub failing_receiver: Option<(Duration, String)>,
+    /// If pages to users' own URLs are failing: the age of the oldest one, and a description.
+    pub failing_receivers: Option<(Duration, String)>,
     /// Those that get no events for a time, because their receivers have failed.
     pub disabled_subscribers: Vec<String>,
     /// Why nothing can be stored at present; `None`: it can, as far as is known.
@@ -228,9 +228,10 @@ impl ProblemTracker {
                 problem.as_ref().map(|problem| format!("{provider} cannot send notifications: {problem}"));
             (format!("pd/blocked/{provider}"), condition(summary, true))
         }));
-        let overdue_receiver = seen.failing_receiver.as_ref().filter(|(age, _)| *age > bounds.overdue_after);
-        let summary = overdue_receiver.map(|(_, description)| description.clone());
-        readings.push(("pd/receivers".into(), condition(summary, seen.failing_receiver.is_none())));
+        let overdue_receivers =
+            seen.failing_receivers.as_ref().filter(|(age, _)| *age > bounds.overdue_after);
+        let summary = overdue_receivers.map(|(_, description)| description.clone());
+        readings.push(("pd/receivers".into(), condition(summary, seen.failing_receivers.is_none())));
         let disabled = &seen.disabled_subscribers;
         let summary = (!disabled.is_empty()).then(|| {
             format!("event delivery is paused for a day after too many failures: {}", disabled.join(", "))

@@ -215,11 +215,6 @@ impl MonitorHost for LocalMonitorHost {
             age("incidents", self.sources.incidents.status.borrow().oldest_pending),
             age("notify", oldest_notification.into_iter().chain(oldest_queued_page).min()),
         ];
-        let failing_receivers = self.sources.failing_receivers();
-        let failing_receiver = failing_receivers
-            .iter()
-            .find(|receiver| receiver.recipient.user().is_some())
-            .map(|receiver| (now.since(receiver.since), self.sources.describe_failure(receiver)));
         let relays = self.email.as_ref().map(|email| email.relay_statuses()).unwrap_or_default();
         let state = Arc::clone(&self.sources.incidents.state.borrow());
         let disabled = state.subscribers().filter(|(_, it)| it.endpoint().is_disabled(now));
@@ -237,7 +232,7 @@ impl MonitorHost for LocalMonitorHost {
                 .into_iter()
                 .map(|it| (it.relay, it.problem.map(|problem| problem.to_string())))
                 .collect(),
-            failing_receiver,
+            failing_receivers: self.sources.failing_user_receivers(now),
             blocked_providers: self.sources.transports.blocked(),
             disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
             failing: self.sources.store_problem(),

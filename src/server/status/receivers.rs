@@ -2,6 +2,7 @@
 //! pages everyone else.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
@@ -11,7 +12,8 @@ use pd_wire::status::BACKLOG_AGE;
 
 use super::StatusSources;
 
-const HINTS_MAX: usize = 5;
+/// Maximum number of receivers that are named for each kind of problem.
+const NAMED_MAX: usize = 5;
 
 impl StatusSources {
     /// The oldest first.
@@ -23,7 +25,7 @@ impl StatusSources {
     }
 
     /// The longest failing first.
-    pub(super) fn failing_receivers(&self) -> Vec<FailingReceiver> {
+    fn failing_receivers(&self) -> Vec<FailingReceiver> {
         let state = Arc::clone(&self.notify.state.borrow());
         state.failing_receivers()
     }
@@ -32,18 +34,32 @@ impl StatusSources {
         let failing = self.failing_receivers();
         let failing = failing.iter().filter(|receiver| now.since(receiver.since) >= BACKLOG_AGE);
         let mut hints: Vec<_> =
-            failing.take(HINTS_MAX).map(|receiver| self.describe_failure(receiver)).collect();
+            failing.take(NAMED_MAX).map(|receiver| self.describe_failure(receiver)).collect();
         let slow = backlogs.iter().filter(|backlog| now.since(backlog.oldest_due) >= BACKLOG_AGE);
-        for backlog in slow.take(HINTS_MAX) {
+        for backlog in slow.take(NAMED_MAX) {
             let name = self.receiver_name(backlog.recipient, backlog.channel);
             hints.push(format!("{name} is not keeping up (notifications queued: {})", backlog.notifications));
         }
         hints
     }
 
-    pub(super) fn describe_failure(&self, receiver: &FailingReceiver) -> String {
+    /// For how long the pages of some user have been failing, and a description of the affected users' receivers.
+    pub(super) fn failing_user_receivers(&self, now: Timestamp) -> Option<(Duration, String)> {
+        let mut failing = self.failing_receivers();
+        failing.retain(|receiver| receiver.recipient.user().is_some());
+        let age = now.since(failing.first()?.since);
+        let mut descriptions: Vec<_> =
+            failing.iter().take(NAMED_MAX).map(|receiver| self.describe_failure(receiver)).collect();
+        if failing.len() > NAMED_MAX {
+            descriptions.push(format!("and {} more", failing.len() - NAMED_MAX));
+        }
+        Some((age, descriptions.join("; ")))
+    }
+
+    fn describe_failure(&self, receiver: &FailingReceiver) -> String {
         let name = self.receiver_name(receiver.recipient, receiver.channel);
-        format!("{name} is failing (notifications waiting: {}): {}", receiver.notifications, receiver.error)
+        let FailingReceiver { notifications: waiting, error, .. } = receiver;
+        format!("{name} has undelivered pages (waiting: {waiting}; last error: {error})")
     }
 
     fn receiver_name(&self, recipient: Recipient, channel: Channel) -> String {

@@ -163,7 +163,7 @@ fn a_failing_webhook_is_named_with_its_error_and_is_an_incident_until_it_recover
     world.hook.reply_with(http::Reply::Status(500));
     assert_eq!(world.rig.trigger("disk full").status, 202);
 
-    let problem = "the webhook of user ann is failing";
+    let problem = "the webhook of user ann has undelivered pages";
     let prints = |arguments: &[&str], expected: &str| {
         String::from_utf8(world.rig.pd(arguments).stdout).unwrap().contains(expected)
     };
