@@ -33,7 +33,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::IdempotencyForgotten, 3, Mode::Overload),
     (Mutant::NeverStepsIn, 8, Mode::Liveness),
     (Mutant::TimerKeptAfterAck, 1, Mode::Safety),
-    (Mutant::NoClockBound, 8, Mode::Overload),
+    (Mutant::NoClockBound, 4, Mode::Overload),
     (Mutant::StaleResolveApplies, 838, Mode::Safety),
     (Mutant::UnknownSentAgain, 4, Mode::Safety),
     (Mutant::DeadlineIgnored, 2, Mode::Upgrade),
