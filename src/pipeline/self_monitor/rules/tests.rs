@@ -26,7 +26,7 @@ impl World {
         Self { processes, open: BTreeMap::new(), story: Vec::new(), events: 0, now: 0 }
     }
 
-    /// Runs for so many seconds; `seen` returns each process's samples.
+    /// Runs for the given number of seconds; `seen` returns each process's samples.
     fn live(&mut self, seconds: u64, seen: impl Fn(usize, u64) -> HealthSample) {
         for _ in 0..seconds {
             self.now += 1;
