@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 
+use memchr::memmem::Finder;
 use nucleo_matcher::pattern::{CaseMatching, Normalization, Pattern};
 use nucleo_matcher::{Config, Matcher, Utf32Str};
 
@@ -32,7 +33,8 @@ enum Kind {
 /// Texts that must follow each other, optionally from the start or up to the end.
 #[derive(Clone, Debug)]
 struct Alternative {
-    parts: Vec<String>,
+    /// Prepared once, because each keystroke searches every incident.
+    parts: Vec<Finder<'static>>,
     from_start: bool,
     to_end: bool,
 }
@@ -118,7 +120,8 @@ fn alternatives(text: &str) -> Vec<Alternative> {
     let alternative = |text: &str| {
         let (text, from_start) = text.strip_prefix('^').map_or((text, false), |rest| (rest, true));
         let (text, to_end) = text.strip_suffix('$').map_or((text, false), |rest| (rest, true));
-        Alternative { parts: text.split(".*").map(str::to_owned).collect(), from_start, to_end }
+        let parts = text.split(".*").map(|part| Finder::new(part).into_owned()).collect();
+        Alternative { parts, from_start, to_end }
     };
     text.to_lowercase().trim().split('|').filter(|it| !it.is_empty()).map(alternative).collect()
 }
@@ -126,8 +129,8 @@ fn alternatives(text: &str) -> Vec<Alternative> {
 impl Alternative {
     /// `p1` to `p5` mean a priority, so that `/P1` does not find the host `app1`.
     fn matches_incident(&self, incident: &Incident) -> bool {
-        if let [text] = self.parts.as_slice()
-            && let [b'p', digit @ b'1'..=b'5'] = text.as_bytes()
+        if let [part] = self.parts.as_slice()
+            && let [b'p', digit @ b'1'..=b'5'] = part.needle()
         {
             return incident.priority_level == Some(digit - b'0');
         }
@@ -135,14 +138,15 @@ impl Alternative {
     }
 
     fn matches(&self, hay: &str) -> bool {
-        let mut rest = hay;
-        for (n, part) in self.parts.iter().enumerate() {
+        let mut rest = hay.as_bytes();
+        for (n, finder) in self.parts.iter().enumerate() {
+            let part = finder.needle();
             let last = n + 1 == self.parts.len();
             let at = match (n == 0 && self.from_start, last && self.to_end) {
                 (true, true) if self.parts.len() == 1 => (rest == part).then_some(0),
-                (true, _) => rest.starts_with(part.as_str()).then_some(0),
-                (_, true) => rest.ends_with(part.as_str()).then(|| rest.len() - part.len()),
-                _ => rest.find(part.as_str()),
+                (true, _) => rest.starts_with(part).then_some(0),
+                (_, true) => rest.ends_with(part).then(|| rest.len() - part.len()),
+                _ => finder.find(rest),
             };
             let Some(at) = at else { return false };
             rest = &rest[at + part.len()..];
