@@ -33,13 +33,17 @@ pub(crate) fn check_cost(cost: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// Parses a time, to the second. Without an offset it is local time in `zone`, and must exist there.
+/// Parses a time like [`parse_precise_time`], to the second.
 pub(crate) fn parse_time(zone: &Zone, path: &str, text: &str) -> Result<Timestamp, Error> {
-    let at = match parse_local(text) {
+    parse_precise_time(zone, path, text).map(Timestamp::whole_second)
+}
+
+/// Parses a time, to the millisecond. Without an offset it is local time in `zone`, and must exist there.
+pub(crate) fn parse_precise_time(zone: &Zone, path: &str, text: &str) -> Result<Timestamp, Error> {
+    match parse_local(text) {
         Some(civil) => zone
             .exact(civil)
-            .map_err(|skipped| Error::invalid(format!("{path}: {text} in {} {skipped}", zone.name())))?,
-        None => timestamp(path, text)?,
-    };
-    Ok(at.whole_second())
+            .map_err(|skipped| Error::invalid(format!("{path}: {text} in {} {skipped}", zone.name()))),
+        None => timestamp(path, text),
+    }
 }

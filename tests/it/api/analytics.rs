@@ -99,6 +99,16 @@ async fn incident_metrics_cover_open_resolved_and_archived_incidents() {
 }
 
 #[tokio::test]
+async fn a_range_that_ends_just_after_an_incident_opened_includes_it() {
+    let world = three_incidents().await;
+    // Backstage sends the current time, with milliseconds.
+    for (end, count) in [("2026-01-02T10:00:00.000Z", 2), ("2026-01-02T10:00:00.250Z", 3)] {
+        let rows = rows(&world, "incidents/all", json!({"filters": {"created_at_end": end}})).await;
+        assert_eq!(rows[0]["total_incident_count"], count, "{end}");
+    }
+}
+
+#[tokio::test]
 async fn periods_follow_the_time_zone_and_rows_follow_the_order() {
     let world = three_incidents().await;
     for (zone, order, expected) in [

@@ -16,7 +16,7 @@ use crate::incidents::{LoadedIncident, history};
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{time_zone, urgency_of};
-use crate::rest::ranges::parse_time;
+use crate::rest::ranges::parse_precise_time;
 
 const DAY: Duration = Duration::from_hours(24);
 const DEFAULT_DAYS: u32 = 30;
@@ -124,8 +124,12 @@ fn range(cx: &RequestContext, zone: &Zone, filters: &AnalyticsFilters) -> Result
     let time =
         |edge: &str, created_at: &Option<String>, date_range: &Option<String>| match (created_at, date_range)
         {
-            (Some(text), _) => parse_time(zone, &format!("filters.created_at_{edge}"), text).map(Some),
-            (None, Some(text)) => parse_time(zone, &format!("filters.date_range_{edge}"), text).map(Some),
+            (Some(text), _) => {
+                parse_precise_time(zone, &format!("filters.created_at_{edge}"), text).map(Some)
+            }
+            (None, Some(text)) => {
+                parse_precise_time(zone, &format!("filters.date_range_{edge}"), text).map(Some)
+            }
             (None, None) => Ok(None),
         };
     let now = cx.deps().clock.now();
