@@ -359,7 +359,9 @@ impl Explainer<'_> {
         let mut delays: Vec<_> =
             rules.filter(|rule| rule.contact_method == contact).map(|rule| rule.delay).collect();
         delays.sort();
-        Some((since_page.first()?.at?, *delays.get(since_page.iter().filter(is_earlier).count())?))
+        // There are more messages than rules if those of an earlier page ended late.
+        let delay = delays.get(since_page.iter().filter(is_earlier).count()).or(delays.last())?;
+        Some((since_page.first()?.at?, *delay))
     }
 
     /// Adds what is true of a user now: what is still planned, and what keeps pages from arriving.

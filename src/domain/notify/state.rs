@@ -119,8 +119,8 @@ pub struct Notification {
     pub attempts: u32,
     /// When it was first claimed.
     pub first_tried: Option<Timestamp>,
-    /// Why the latest attempt failed or, if there has been none, why it was postponed. It is only reported, so it does not
-    /// matter that older releases drop it from snapshots.
+    /// Why the latest attempt failed or, if there has been none, why it was postponed. Older releases drop it from
+    /// snapshots, which at worst costs one more retry of a superseded page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<Arc<str>>,
     pub progress: Progress,

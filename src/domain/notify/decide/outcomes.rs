@@ -119,13 +119,14 @@ impl Draft {
         self.end_all(&over, &outcome);
     }
 
-    /// Plans these again, together. Those that have used up their attempts or time end with `otherwise`.
+    /// Plans these again, together. Those that are out of attempts or time, or superseded, end with `otherwise`.
     fn try_again(&mut self, ids: &[NotificationId], again: &RetryPlan<'_>, otherwise: &NotifyOutcome) {
         let within = |id: &NotificationId| {
             let message = self.state.notifications.get(id);
             let rank = self.state.rank(*id);
             message.is_some_and(|message| retry::within_budget(message, rank, again.tried, self.now))
                 && !self.is_test(*id)
+                && !self.is_superseded(*id)
         };
         let (planned, over): (Vec<_>, Vec<_>) = ids.iter().copied().partition(within);
         let attempts =
@@ -142,6 +143,24 @@ impl Draft {
             }
         }
         self.end_all(&over, otherwise);
+    }
+
+    /// Whether a later page about the same incident is also being retried at this contact method. Only the latest one
+    /// continues, so that a receiver that recovers does not get a page for every round that it missed.
+    fn is_superseded(&self, id: NotificationId) -> bool {
+        let Some(page) = self.state.pages.get(&id.page()) else { return false };
+        let Some(message) = self.state.notifications.get(&id) else { return false };
+        // A bundle already combines the pages that are due.
+        if !page.purpose.escalates() || message.last_error.is_none() || message.contact.channel.spec().bundles
+        {
+            return false;
+        }
+        let escalates = |other: &PageId| self.state.pages.get(other).is_some_and(|it| it.purpose.escalates());
+        self.state
+            .pages_of(page.number)
+            .filter(|other| *other > id.page() && escalates(other))
+            .flat_map(|later| self.open_messages(later))
+            .any(|(_, later)| later.queue_id() == message.queue_id() && later.last_error.is_some())
     }
 
     /// Whether it tests a contact method of a user, who waits for the first result.

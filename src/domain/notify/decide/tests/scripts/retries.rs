@@ -75,3 +75,28 @@ fn only_urgent_pages_to_a_url_make_a_failing_receiver() {
         assert_eq!(found, expected);
     }
 }
+
+#[test]
+fn a_failing_receiver_is_retried_only_with_the_latest_page_of_an_incident() {
+    // Page 2 is about incident 1 or about another one.
+    for (incident, expected) in [(1, "failed 1-0; unreached 1"), (2, "postpone 1-0 700ms")] {
+        let number = Some(IncidentNumber::new(incident));
+        let repeat =
+            UserPaged { number, purpose: Purpose::Escalated, ..paged(2, at(1.1), &[(0, HOOK)], &[]) };
+        let script = vec![
+            (0.0, vec![Page(1, &[(0, HOOK)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (1.0, vec![retry("1-0")], "postpone 1-0 700ms"),
+            (
+                1.1,
+                vec![In::Said(Said::UserPaged(Box::new(repeat))), Offer(US, ROOM)],
+                "page 2; us claims 2-0",
+            ),
+            (1.2, vec![retry("2-0")], "postpone 2-0 700ms"),
+            (1.8, vec![Offer(US, ROOM)], "us claims 1-0"),
+            (1.9, vec![retry("1-0")], expected),
+            (2.0, vec![Offer(US, ROOM)], "us claims 2-0"),
+            (2.1, vec![retry("2-0")], "postpone 2-0 700ms"),
+        ];
+        check("superseded", false, script);
+    }
+}
