@@ -229,7 +229,7 @@ pub(crate) fn status_text(view: &View<'_>, incident: &Incident) -> String {
             (Some(at), _) => {
                 format!("at level {}, next escalation due {}", incident.escalation.level, view.time(at))
             }
-            (None, true) => "all levels have been paged and there is nobody left to escalate to".to_owned(),
+            (None, true) => "there is nobody left to escalate to".to_owned(),
             (None, false) => "assigned manually, so escalation is paused".to_owned(),
         },
     };

@@ -57,7 +57,7 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
             format!("Nobody acknowledged; repeating the escalation policy (round {})", u32::from(*round) + 1)
         }
         LogEntryKind::PathExhausted => {
-            "Escalation policy exhausted: all levels were paged and nobody acknowledged".to_owned()
+            "Escalation policy exhausted: nobody acknowledged, and no levels are left".to_owned()
         }
         LogEntryKind::FallbackPaged { user } => {
             format!("{} was paged as the last resort because nobody else could be reached", view.name(*user))
@@ -366,7 +366,7 @@ pub(crate) fn escalation_reason(reason: EscalateReason, level: u8, by: &str) -> 
         }
         EscalateReason::Timeout => "nobody acknowledged in time".to_owned(),
         EscalateReason::NobodyReached if level > 1 => format!("level {} reached nobody", level - 1),
-        EscalateReason::NobodyReached => "nobody was reached".to_owned(),
+        EscalateReason::NobodyReached => "the previous attempt reached nobody".to_owned(),
         EscalateReason::Requested => format!("{by} requested it"),
         EscalateReason::Unacknowledged | EscalateReason::Reopened => {
             "the incident triggered again".to_owned()

@@ -55,11 +55,14 @@ pub(super) fn enter_level_with(
                 (level, has_gone_back) = (earlier, true);
                 continue;
             }
-            if policy.is_none_or(|policy| round >= policy.num_loops) {
-                return exhaust(draft, number);
-            }
+            let has_next_round = policy.is_some_and(|policy| round < policy.num_loops);
             if reason == EscalateReason::NobodyReached && !incident.escalation.waited {
-                return postpone_next_round(draft, &incident);
+                return end_unreached_round(draft, &incident, has_next_round);
+            }
+            if !has_next_round {
+                draft.cancel_page(number);
+                page_last_resort_if_unreached(draft, number);
+                return exhaust(draft, number);
             }
             (level, round) = (1, round + 1);
             continue;
@@ -172,33 +175,34 @@ fn purpose(reason: EscalateReason) -> Purpose {
     }
 }
 
-/// Handles a round in which every level reached nobody. An immediate repeat would fail the same way, but a receiver may
-/// recover or a shift may start, so the next round begins when the last level's timer expires.
-fn postpone_next_round(draft: &mut Draft, incident: &Incident) {
-    // Whoever sent a manual page is waiting for the result.
-    if incident.is_manual_page || incident.escalation.next_at.is_none() {
-        return exhaust(draft, incident.number);
-    }
+/// Handles a round in which every level reached nobody. Whoever an earlier round reached has not responded, so the last
+/// resort is paged in any case. An immediate repeat would fail the same way, but a receiver may recover or a shift may
+/// start, so the next round begins when the last level's timer expires.
+fn end_unreached_round(draft: &mut Draft, incident: &Incident, has_next_round: bool) {
     draft.cancel_page(incident.number);
     page_last_resort(draft, incident.number);
+    // Whoever sent a manual page is waiting for the result.
+    if !has_next_round || incident.is_manual_page || incident.escalation.next_at.is_none() {
+        exhaust(draft, incident.number);
+    }
 }
 
 /// Ends the escalation after the last round.
 fn exhaust(draft: &mut Draft, number: IncidentNumber) {
-    if draft.open_incident(number).is_none() {
-        return;
-    }
-    draft.cancel_page(number);
-    page_last_resort(draft, number);
     draft.emit(Fact::EscalationExhausted { number, at: draft.now });
     manual_page::notify_requester(draft, number);
 }
 
-/// Pages the fallback user if nobody was reached, unless that failed before.
-pub(super) fn page_last_resort(draft: &mut Draft, number: IncidentNumber) {
+pub(super) fn page_last_resort_if_unreached(draft: &mut Draft, number: IncidentNumber) {
+    if draft.open_incident(number).is_some_and(|incident| !is_reached(incident)) {
+        page_last_resort(draft, number);
+    }
+}
+
+/// Pages the last resort, at most once per round.
+fn page_last_resort(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
-    if !is_reached(&incident)
-        && !incident.escalation.fallback
+    if !incident.escalation.fallback
         && let Some(user) = untried_fallback_user(&draft.state, &incident, draft.now)
     {
         let at = draft.now;

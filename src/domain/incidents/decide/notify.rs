@@ -113,7 +113,7 @@ fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached:
         escalation::escalate_unreached(draft, number, UnreachedReason::EveryMessageFailed);
         if is_undelivered && was_exhausted {
             // The last resort was not needed then, as the user seemed to be reached.
-            escalation::page_last_resort(draft, number);
+            escalation::page_last_resort_if_unreached(draft, number);
         }
     }
 }

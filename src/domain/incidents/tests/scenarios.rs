@@ -207,13 +207,20 @@ fn the_last_resort_is_paged_once_when_nobody_was_reached() {
 
 #[test]
 fn a_round_that_reaches_nobody_is_repeated_after_the_delay_of_its_last_level() {
-    // The last resort is paged immediately, and not again once reached.
+    // The last resort is paged in every such round until somebody acknowledges.
     check(
         "policy ann 5m / nobody 10m x1; silent ann; 0m trigger db; 1m page 1 reached; 9h",
         "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 nobody, \
          #1 level 2: NobodyOnCall, #1 last resort eve, page eve
          10m: #1 level 1 round 1 ann, #1 level 1: NoContactMethod, #1 level 2 round 1 nobody, \
-         #1 level 2: NobodyOnCall, #1 exhausted",
+         #1 level 2: NobodyOnCall, #1 last resort eve, #1 exhausted, page eve",
+    );
+    // It does not matter that an earlier round reached somebody.
+    check(
+        "policy ann 5m x1; 0m trigger db; 1m page 1 reached; 6m page 2 failed; 9h",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         5m: #1 level 1 round 1 ann, page ann
+         6m: #1 level 1: EveryMessageFailed, #1 last resort eve, #1 exhausted, page eve",
     );
     // A receiver that has recovered gets the next round's page.
     check(
@@ -328,7 +335,8 @@ fn people_may_take_over() {
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 acknowledged
          2m: #1 triggered again, #1 level 2 bob, page bob
-         3m: rejected: incident #1 is already at the last level of escalation policy `two`
+         3m: rejected: incident #1 is already at the last level of escalation policy `two`; \
+         escalate to level 1 to start over
          4m: rejected: invalid escalation_level 4: escalation policy `two` has levels 1 to 2
          32m: #1 last resort eve, #1 exhausted, page eve",
     );

@@ -179,7 +179,8 @@ fn validate(draft: &Draft, incident: &Incident, change: &IncidentChange) -> Resu
             policy.id == incident.policy && usize::from(draft.state.escalation_level(incident)) == levels;
         if is_at_last && usize::from(level) == levels + 1 {
             return Err(check::invalid(format!(
-                "incident #{} is already at the last level of escalation policy `{name}`",
+                "incident #{} is already at the last level of escalation policy `{name}`; escalate to level 1 \
+                 to start over",
                 incident.number
             )));
         }
