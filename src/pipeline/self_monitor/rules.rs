@@ -11,6 +11,7 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
 use pd_domain::event::Severity;
+use pd_domain::id::UserId;
 
 use super::outlook::{Condition, Outlook};
 use super::peer_check::PeerCheck;
@@ -56,8 +57,8 @@ pub struct HealthSample {
     pub relays: Vec<(String, Option<String>)>,
     /// Each other provider that messages can be sent by, and what keeps it from sending until somebody changes something.
     pub blocked_providers: Vec<(String, Option<String>)>,
-    /// If pages to users' own URLs are failing: the age of the oldest one, and a description.
-    pub failing_receivers: Option<(Duration, String)>,
+    /// Users whose own URLs are failing, or were when their incident opened.
+    pub receivers: Vec<ReceiverHealth>,
     /// Those that get no events for a time, because their receivers have failed.
     pub disabled_subscribers: Vec<String>,
     /// Why nothing can be stored at present; `None`: it can, as far as is known.
@@ -78,6 +79,16 @@ pub struct HealthSample {
     /// For each store with a declared replication: why what it accepts is less safe than that.
     pub store_risks: Vec<Option<String>>,
     pub outlook: Outlook,
+}
+
+/// The start of the dedup keys for [`ReceiverHealth`]. Each user has one, so that an open incident hides no new failure.
+pub const RECEIVER_KEY_PREFIX: &str = "pd/receivers/";
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ReceiverHealth {
+    pub user: UserId,
+    /// The age of the oldest failing page, and a description.
+    pub failure: Option<(Duration, String)>,
 }
 
 /// Health of a store with several nodes; unknown for a single file.
@@ -228,10 +239,11 @@ impl ProblemTracker {
                 problem.as_ref().map(|problem| format!("{provider} cannot send notifications: {problem}"));
             (format!("pd/blocked/{provider}"), condition(summary, true))
         }));
-        let overdue_receivers =
-            seen.failing_receivers.as_ref().filter(|(age, _)| *age > bounds.overdue_after);
-        let summary = overdue_receivers.map(|(_, description)| description.clone());
-        readings.push(("pd/receivers".into(), condition(summary, seen.failing_receivers.is_none())));
+        readings.extend(seen.receivers.iter().map(|ReceiverHealth { user, failure }| {
+            let overdue = failure.as_ref().filter(|(age, _)| *age > bounds.overdue_after);
+            let summary = overdue.map(|(_, description)| description.clone());
+            (format!("{RECEIVER_KEY_PREFIX}{user}"), condition(summary, failure.is_none()))
+        }));
         let disabled = &seen.disabled_subscribers;
         let summary = (!disabled.is_empty()).then(|| {
             format!("event delivery is paused for a day after too many failures: {}", disabled.join(", "))

@@ -232,7 +232,7 @@ impl MonitorHost for LocalMonitorHost {
                 .into_iter()
                 .map(|it| (it.relay, it.problem.map(|problem| problem.to_string())))
                 .collect(),
-            failing_receivers: self.sources.failing_user_receivers(now),
+            receivers: self.sources.receiver_health(&state, now),
             blocked_providers: self.sources.transports.blocked(),
             disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
             failing: self.sources.store_problem(),

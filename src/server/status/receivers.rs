@@ -1,16 +1,21 @@
 //! Notifications that are held up by a slow or failing receiver. They do not affect readiness, because the server still
 //! pages everyone else.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
+use pd_domain::event::DedupKey;
+use pd_domain::id::UserId;
+use pd_domain::incidents::state::State;
 use pd_domain::notify::{FailingReceiver, ReceiverBacklog};
 use pd_domain::recipient::Recipient;
+use pd_domain::service::OWN_SERVICE;
+use pd_pipeline::self_monitor::rules::{RECEIVER_KEY_PREFIX, ReceiverHealth};
 use pd_wire::status::BACKLOG_AGE;
 
-use super::StatusSources;
+use super::{StatusSources, internal_service};
 
 /// Maximum number of receivers that are named for each kind of problem.
 const NAMED_MAX: usize = 5;
@@ -43,17 +48,19 @@ impl StatusSources {
         hints
     }
 
-    /// For how long the pages of some user have been failing, and a description of the affected users' receivers.
-    pub(super) fn failing_user_receivers(&self, now: Timestamp) -> Option<(Duration, String)> {
-        let mut failing = self.failing_receivers();
-        failing.retain(|receiver| receiver.recipient.user().is_some());
-        let age = now.since(failing.first()?.since);
-        let mut descriptions: Vec<_> =
-            failing.iter().take(NAMED_MAX).map(|receiver| self.describe_failure(receiver)).collect();
-        if failing.len() > NAMED_MAX {
-            descriptions.push(format!("and {} more", failing.len() - NAMED_MAX));
+    /// The users with an open incident about their receivers, and those whose receivers have failed the longest. The
+    /// limit keeps the outage of a shared gateway from opening an incident for every user.
+    pub(super) fn receiver_health(&self, state: &State, now: Timestamp) -> Vec<ReceiverHealth> {
+        let mut failures: BTreeMap<_, _> = reported_users(state).map(|user| (user, None)).collect();
+        let failing = self.failing_receivers();
+        let of_users = failing.iter().filter_map(|receiver| Some((receiver.recipient.user()?, receiver)));
+        for (place, (user, receiver)) in of_users.enumerate() {
+            if place < NAMED_MAX || failures.contains_key(&user) {
+                let failure = failures.entry(user).or_default();
+                failure.get_or_insert_with(|| (now.since(receiver.since), self.describe_failure(receiver)));
+            }
         }
-        Some((age, descriptions.join("; ")))
+        failures.into_iter().map(|(user, failure)| ReceiverHealth { user, failure }).collect()
     }
 
     fn describe_failure(&self, receiver: &FailingReceiver) -> String {
@@ -73,4 +80,15 @@ impl StatusSources {
             Recipient::Subscription(id) => format!("subscription {id}"),
         }
     }
+}
+
+/// The users about whose receivers the `pd` service has an open alert.
+fn reported_users(state: &State) -> impl Iterator<Item = UserId> {
+    internal_service::find_integration(state, OWN_SERVICE).into_iter().flat_map(|integration| {
+        let alerts = state.open_alerts.range((integration.id, DedupKey::new(RECEIVER_KEY_PREFIX))..);
+        alerts
+            .take_while(|((of, _), _)| *of == integration.id)
+            .map_while(|((_, key), _)| key.as_str().strip_prefix(RECEIVER_KEY_PREFIX))
+            .filter_map(|user| user.parse().ok())
+    })
 }

@@ -156,6 +156,26 @@ fn a_slow_webhook_is_named_and_opens_an_incident_even_if_the_service_was_deleted
 }
 
 #[test]
+fn the_status_names_an_incident_that_reached_nobody_until_it_is_paged() {
+    let mut world = Fixture::prepare(|_| String::new());
+    world.rig.up();
+    server::page_by_webhook(&world.rig, &world.hook.url());
+    world.hook.reply_with(http::Reply::Status(404));
+    assert_eq!(world.rig.trigger("disk full").status, 202);
+    let status = || String::from_utf8(world.rig.pd(&["status"]).stdout).unwrap();
+    world.rig.wait_until("the status names the incident", TIMEOUT, || {
+        status().contains("nobody could be notified of incident #1: ")
+    });
+
+    world.hook.reply_with(http::Reply::Status(200));
+    world.rig.ok(&["escalate", "1", "--level", "1"]);
+    world.rig.wait_until("the page is sent", TIMEOUT, || {
+        world.rig.ok(&["explain", "1"]).contains("webhook notification sent")
+    });
+    world.rig.wait_until("the hint is gone", TIMEOUT, || !status().contains("nobody could be notified"));
+}
+
+#[test]
 fn a_failing_webhook_is_named_with_its_error_and_is_an_incident_until_it_recovers() {
     let mut world = Fixture::prepare(|_| String::new());
     world.rig.up();
@@ -163,6 +183,7 @@ fn a_failing_webhook_is_named_with_its_error_and_is_an_incident_until_it_recover
     world.hook.reply_with(http::Reply::Status(500));
     assert_eq!(world.rig.trigger("disk full").status, 202);
 
+    let key = format!("pd/receivers/{}", text(&world.rig.list("/users", "users")[0]["id"]));
     let problem = "the webhook of user ann has undelivered pages";
     let prints = |arguments: &[&str], expected: &str| {
         String::from_utf8(world.rig.pd(arguments).stdout).unwrap().contains(expected)
@@ -171,15 +192,15 @@ fn a_failing_webhook_is_named_with_its_error_and_is_an_incident_until_it_recover
     world.rig.wait_until("the explanation has the error", TIMEOUT, || {
         prints(&["explain", "1"], "postponed: the endpoint returned 500")
     });
-    world.rig.wait_until("there is an incident", TIMEOUT, || !world.own_incidents("pd/receivers").is_empty());
-    let (title, _) = world.own_incidents("pd/receivers").remove(0);
+    world.rig.wait_until("there is an incident", TIMEOUT, || !world.own_incidents(&key).is_empty());
+    let (title, _) = world.own_incidents(&key).remove(0);
     assert!(title.starts_with(problem) && title.contains("the endpoint returned 500"), "{title}");
 
     world.hook.reply_with(http::Reply::Status(200));
     // Acknowledging cancels the queued retries, which could otherwise wait for a minute or two.
     world.rig.ok(&["ack", "1", "2"]);
     world.rig.wait_until("the incident is resolved", TIMEOUT, || {
-        world.own_incidents("pd/receivers").iter().all(|(_, is_open)| !is_open)
+        world.own_incidents(&key).iter().all(|(_, is_open)| !is_open)
     });
 }
 
