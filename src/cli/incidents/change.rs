@@ -256,7 +256,23 @@ async fn change(
         result.change(session, &changes, |change| change.id.as_deref().unwrap_or_default(), submit).await?;
     }
     print(session, &client, &before, &result, kind).await?;
+    for incident in result.done.iter().filter(|_| !result.dry_run) {
+        if lacks_requested_assignees(incident, &fields(incident)) {
+            session.out.warn(&format!(
+                "the users you assigned could not be reached, so the escalation policy took over {}; \
+                 run `pd check` to see why",
+                view::headline(incident)
+            ));
+        }
+    }
     Ok(result.exit(false, false))
+}
+
+fn lacks_requested_assignees(incident: &Incident, update: &IncidentUpdate) -> bool {
+    let is_assigned = |requested: &NewAssignment| {
+        incident.assignments.iter().any(|assignment| assignment.assignee.id == requested.assignee.id)
+    };
+    update.assignments.as_ref().is_some_and(|requested| !requested.iter().any(is_assigned))
 }
 
 async fn print(

@@ -56,6 +56,16 @@ fn an_explanation_names_who_escalated_and_omits_an_undone_merge() {
 }
 
 #[test]
+fn choosing_a_user_who_cannot_be_paged_gives_a_warning() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.run("pd user create quiet@example.org; pd user contact remove quiet email --yes");
+    has(&office.run("pd assign 1 --to quiet 2>&1"), &["could not be reached", "policy took over #1"]);
+    has(&office.run("pd user last-resort quiet 2>&1"), &["quiet has no contact methods"]);
+    assert!(!office.run("pd assign 1 --to ann 2>&1").contains("could not be reached"));
+}
+
+#[test]
 fn hints_lead_somewhere() {
     let office = office();
     office.trigger("shop", "disk full");

@@ -5,7 +5,7 @@ use pd_client::{Client, Typed};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
-use pd_wire::rest::user::{LastResort, LastResortUpdate};
+use pd_wire::rest::user::{LastResort, LastResortUpdate, User};
 use serde_json::json;
 
 use crate::dry_run::DryRun;
@@ -32,12 +32,19 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let last_resort = match &args.user {
         None => current(&client).await?,
         Some(name) => {
-            let user = lookup::find(&client, Kind::User, name).await?;
+            let user = lookup::find_as::<User>(&client, Kind::User, name).await?;
             let what = format!("make {} the last resort", escape(user.head.name()));
             if let Some(exit) = args.dry.report(session, KIND, &json!({"user": &user}), &what)? {
                 return Ok(exit);
             }
-            choose(&client, user.head.id.clone()).await?
+            let chosen = choose(&client, user.head.id.clone()).await?;
+            if user.contact_methods.is_empty() {
+                session.out.warn(&format!(
+                    "{} has no contact methods and cannot be paged; add one with `pd user contact add`",
+                    escape(user.head.name())
+                ));
+            }
+            chosen
         }
     };
     let (said, now) = (format!("the last resort is {}", escape(last_resort.user.name())), session.now());
