@@ -22,6 +22,10 @@ use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use serde_json::json;
 
+/// As in `pd` itself. Filtering mostly waits for memory, so the layout of the heap matters.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const INCIDENTS: u64 = 10_000;
 const FRAME_MAX: Duration = Duration::from_millis(8);
 const MEMORY_MAX_MB: f64 = 60.0;
