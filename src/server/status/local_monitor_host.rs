@@ -264,11 +264,14 @@ impl MonitorHost for LocalMonitorHost {
                 let state = Arc::clone(&self.sources.incidents.state.borrow());
                 ensure_service(&self.commands, &state, &*self.ids, &self.sources.clock).await;
             }
+            let missing = if self.sources.incidents.status.borrow().loading {
+                "the server has not loaded its state yet"
+            } else {
+                "the `pd` service is missing or has no integration"
+            };
             let key = {
                 let state = self.sources.incidents.state.borrow();
-                internal_service::find_integration(&state, OWN_SERVICE)
-                    .ok_or("the `pd` service is missing or has no integration")?
-                    .routing_key
+                internal_service::find_integration(&state, OWN_SERVICE).ok_or(missing)?.routing_key
             };
             let trigger = match action {
                 Action::Trigger { summary, severity, key: _ } => Some(Trigger {

@@ -214,7 +214,11 @@ async fn wait_until_open(mut store: watch::Receiver<OpenState<Database>>) -> Res
 }
 
 fn of_read(error: &journal::Error) -> OpenFailure {
-    OpenFailure { retry: matches!(error, journal::Error::Unavailable { .. }), reason: error.to_string() }
+    match error {
+        // Only the reason, because `OpenState::store` wraps it in this error again.
+        journal::Error::Unavailable { reason, .. } => OpenFailure { retry: true, reason: reason.clone() },
+        other => OpenFailure { retry: false, reason: other.to_string() },
+    }
 }
 
 fn failed(error: OpenError) -> OpenFailure {
