@@ -183,6 +183,10 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
     let sent = load.finish();
     cluster.start_nodes(&NODES.collect::<Vec<_>>());
     cluster.wait_until_whole(RECOVERY_TIMEOUT);
+    if failure == Failure::RestartInOutage {
+        // The restarted server cannot list incidents until it has loaded those of all earlier scenarios.
+        course.installation.wait_ready();
+    }
     let lost = failure.affects_server().then_some(worker);
     Figures::collect(
         course.installation,
