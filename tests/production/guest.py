@@ -151,8 +151,11 @@ def lost_token():
 
 
 def lost_disk():
-    sh("pd trigger 'from yesterday' --dedup-key yesterday; rm -r /var/backups/pd/*; systemctl reload pd")
+    sh("pd trigger 'from yesterday' --dedup-key yesterday")
     rings("from yesterday")
+    # A page that the backup has as in flight gets an unknown outcome, after which the last resort is paged once more.
+    wait("the page is recorded", lambda: "paged and notified" in sh("pd explain yesterday"))
+    sh("rm -r /var/backups/pd/*; systemctl reload pd")
     wait("a backup", lambda: "key" in sh("ls /var/backups/pd/pd-*/", check=False))
     sh("mkdir /mnt/copy; cp -r /var/backups/pd/pd-* /mnt/copy/backup; cp -r /etc/pd /mnt/copy/etc")
     sh("pd trigger 'after the backup' --severity info; dpkg --purge pd-oncall; userdel pd")
@@ -162,7 +165,8 @@ def lost_disk():
     assert "from yesterday" in listed and "after the backup" not in listed, listed
     sh("pd trigger 'after the restore'")
     rings("after the restore")
-    assert sum("from yesterday" in message and "after the restore" not in message for message in messages) == 1
+    pages = [message for message in messages if "from yesterday" in message and "after the restore" not in message]
+    assert len(pages) == 1, pages
     return "restored as written; it pages, and repeats nothing"
 
 
