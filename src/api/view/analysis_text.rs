@@ -179,9 +179,7 @@ pub(crate) fn message(view: &View<'_>, message: &SimulatedMessage) -> String {
 /// How a simulation ends: the name, and a sentence.
 pub(crate) fn end(end: SimulationEnd, incident: bool) -> (&'static str, String) {
     match end {
-        SimulationEnd::Exhausted => {
-            ("exhausted", "all levels have been paged and there is nobody left to escalate to".to_owned())
-        }
+        SimulationEnd::Exhausted => ("exhausted", "there is nobody left to escalate to".to_owned()),
         SimulationEnd::Over if incident => ("over", "the incident resolves automatically".to_owned()),
         SimulationEnd::Over => ("over", "nobody is paged: the event does not open an incident".to_owned()),
         SimulationEnd::Quiet => ("quiet", "no further automatic steps".to_owned()),

@@ -121,7 +121,7 @@ fn whom_pages_reach_is_proved_simulated_and_explained() {
         &[
             "the event would open an incident",
             "> bob by webhook (hook); level 2; rule: after 5m",
-            "all levels have been paged",
+            "nobody left to escalate to",
         ],
     );
     let told = parse_json(&pd(&rig, &["simulate", "--summary", "disk full", "-o", "json"], 0));
