@@ -50,7 +50,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(10);
 const INPUTS_MIN: usize = 1024;
 
 /// Maximum limit, however fast the stages are: so many inputs are remembered.
-const INPUTS_MAX: usize = 64 << 10;
+pub(crate) const INPUTS_MAX: usize = 64 << 10;
 
 /// Maximum number of remembered entries; if there are more, only every second is, then every fourth…
 const ENTRIES: usize = 32 << 10;

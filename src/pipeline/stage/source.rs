@@ -13,9 +13,20 @@ use uuid::Uuid;
 use super::cursor_check::check_cursor;
 use super::overtaking;
 use super::{Cursor, Error, InputPosition, SourceInput, Stage, WakeReason};
+use crate::overload::BACKLOG_INPUTS_MAX;
 
-/// Bytes read from one source at a time, and so about how much of it is held undecided.
+/// Bytes read from one source at a time.
 const READ_BYTES: usize = 1 << 20;
+
+/// Reading a source pauses at this many undecided inputs. Only inputs that were read can overtake a flood, so this covers
+/// the largest backlog that a server admits, and the quiet senders that it accepts beyond that.
+const WAITING_MAX: usize = BACKLOG_INPUTS_MAX + BACKLOG_INPUTS_MAX / 4;
+
+/// Reading also pauses at this many undecided bytes, so that a backlog of large events cannot exhaust memory.
+const WAITING_BYTES_MAX: u64 = 64 << 20;
+
+/// The capacity that an empty queue keeps after a burst.
+const IDLE_CAPACITY: usize = 1024;
 
 /// Maximum number of reads of the other stage's journal in one check for work.
 const READS_PER_CHECK: usize = 4;
@@ -25,6 +36,8 @@ struct Item<I> {
     index: u32,
     /// The source's cursor once this is consumed.
     after: Cursor,
+    /// The value of [`Source::bytes_read`] before this item's entry.
+    byte_offset: u64,
     accepted_at: Timestamp,
     input: Option<I>,
 }
@@ -39,6 +52,8 @@ struct Source<I> {
     /// The id of the entry before it.
     previous: Uuid,
     waiting: VecDeque<Item<I>>,
+    /// The total size of all entries that were read.
+    bytes_read: u64,
     /// Whether there may be something to read.
     hinted: bool,
     /// Whether the journal is closed and completely read.
@@ -163,17 +178,17 @@ impl<S: Stage> Sources<S> {
         stage: &S,
         store: impl Fn(&JournalName) -> Arc<dyn JournalStore>,
     ) -> Result<Option<journal::Error>, Error> {
-        let hungry = |source: &&mut Source<S::Input>| source.hinted && source.waiting.len() < WAITING_MAX;
-        let reads = self.sources.iter_mut().filter(hungry).map(|source| {
-            let journal = store(&source.journal);
-            async move {
-                let read = source.refill(stage, &*journal, READ_BYTES).await;
-                if matches!(read, Err(Error::Store(_))) {
-                    source.hinted = false;
+        let reads =
+            self.sources.iter_mut().filter(|source| source.hinted && source.has_room()).map(|source| {
+                let journal = store(&source.journal);
+                async move {
+                    let read = source.refill(stage, &*journal, READ_BYTES).await;
+                    if matches!(read, Err(Error::Store(_))) {
+                        source.hinted = false;
+                    }
+                    read
                 }
-                read
-            }
-        });
+            });
         settled(join_all(reads).await)
     }
 
@@ -261,6 +276,9 @@ impl<S: Stage> Sources<S> {
     pub(super) fn confirm(&mut self, batch: &Batch<S::Input>) {
         for (source, passed) in self.sources.iter_mut().zip(&batch.passed) {
             source.waiting.drain(..*passed);
+            if source.waiting.is_empty() {
+                source.waiting.shrink_to(IDLE_CAPACITY);
+            }
             if let Some((_, cursor)) = batch.cursors.iter().find(|(journal, _)| *journal == source.journal) {
                 source.cursor = cursor.clone();
             }
@@ -292,9 +310,6 @@ fn settled(reads: Vec<Result<(), Error>>) -> Result<Option<journal::Error>, Erro
     Ok(failure)
 }
 
-/// Undecided inputs of one source from which on no more are read.
-const WAITING_MAX: usize = 16 * 1024;
-
 impl<I> Source<I> {
     fn at(log: &JournalName, goes_first: bool, cursor: Option<&Cursor>) -> Self {
         let cursor = cursor.cloned().unwrap_or_default();
@@ -305,10 +320,16 @@ impl<I> Source<I> {
             previous: cursor.previous,
             cursor,
             waiting: VecDeque::new(),
+            bytes_read: 0,
             hinted: true,
             ended: false,
             checked: false,
         }
+    }
+
+    fn has_room(&self) -> bool {
+        let waiting_bytes = self.waiting.front().map_or(0, |oldest| self.bytes_read - oldest.byte_offset);
+        self.waiting.len() < WAITING_MAX && waiting_bytes < WAITING_BYTES_MAX
     }
 
     /// Reads until there is an input for the stage, but not much.
@@ -379,8 +400,16 @@ impl<I> Source<I> {
             let SourceInput { accepted_at, input } = arrival;
             let was_taken = self.cursor.has_consumed(seq, index) && !mutants::is(Mutant::OvertakingForgotten);
             let input = input.filter(|_| !was_taken);
-            self.waiting.push_back(Item { seq, index, after, accepted_at, input });
+            self.waiting.push_back(Item {
+                seq,
+                index,
+                after,
+                byte_offset: self.bytes_read,
+                accepted_at,
+                input,
+            });
         }
+        self.bytes_read += entry.body.len() as u64;
         self.next = seq.next();
         self.previous = entry.id;
         Ok(())

@@ -1,13 +1,14 @@
-//! The size limit of an entry, whatever a batch leads to.
+//! The size limits of an entry and of the backlog in memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
+use pd_pipeline::stage::{NoCrashMarker, Settings};
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName, Seq};
 
-use super::fixture::{Fixture, is_own_append};
+use super::fixture::{Fixture, eager_settings, is_own_append};
 
 #[tokio::test(start_paused = true)]
 async fn a_batch_that_leads_to_more_than_an_entry_holds_is_split() {
@@ -71,5 +72,28 @@ async fn an_input_that_alone_leads_to_more_is_poison() {
     world.wait_until("all is done", || running.counted() == 2).await;
     assert_eq!(running.state().quarantined.keys().map(AsRef::as_ref).collect::<Vec<&str>>(), [large]);
     assert_eq!(running.handle.status.borrow().blocked, None);
+    running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_of_large_inputs_is_read_only_in_part() {
+    const INPUTS: usize = 300;
+    let world = Fixture::new(1, NoFaults);
+    let line = format!("quiet {}", "x".repeat(512 << 10));
+    for _ in 0..INPUTS {
+        world.feed(&["event", &line]).await;
+    }
+    world.set_faults(
+        |op: &Op| if is_own_append(op) { Fault::Stall(Duration::from_secs(1)) } else { Fault::None },
+    );
+    let settings = Settings { batch_max: 2, ..eager_settings() };
+    let running = world.run_with(1, settings, || Box::new(NoCrashMarker)).await.unwrap();
+    let mut waiting_max = 0;
+    for _ in 0..INPUTS {
+        world.clock.sleep(Duration::from_secs(1)).await;
+        waiting_max = running.handle.status.borrow().waiting.max(waiting_max);
+    }
+    // 64 MiB hold 128 of these entries, each with two inputs.
+    assert!((250..=264).contains(&waiting_max), "{waiting_max}");
     running.stop().await;
 }
