@@ -9,6 +9,7 @@ use pd_store::journal::{self, AppendResult, Entry, Seq};
 use super::batch::BatchResult;
 use super::cursor_check::AppendCheck;
 use super::pending_cursors::PendingCursors;
+use super::run::CUT_OFF_AFTER;
 use super::size::grown;
 use super::{Body, Error, Loop, Stage, WorkKind};
 
@@ -22,11 +23,17 @@ impl<S: Stage> Loop<S> {
         (inputs, own): (usize, usize),
     ) -> Result<BatchResult, Error> {
         let mut backoff = self.settings.backoff();
+        let began = self.env.clock.monotonic();
+        let mut has_failed = false;
         loop {
             let at = self.replica.next;
             let (answer, took) = self.attempt(at, &entry).await?;
             if answer.is_ok() {
                 self.note_append_answered();
+                // The main loop misses an outage that the stage spends retrying here.
+                if has_failed && self.env.clock.monotonic() > began + CUT_OFF_AFTER {
+                    self.local_inputs.extend(self.stage.store_recovered());
+                }
             }
             match answer {
                 Ok(AppendResult::Appended) => {
@@ -74,6 +81,7 @@ impl<S: Stage> Loop<S> {
                             Err(error) => return Err(error),
                         }
                     }
+                    has_failed = true;
                     self.note_append_failure(&error, entry.at);
                     if !self.env.sleep(backoff.next_pause(&*self.env.ids)).await {
                         return Ok(BatchResult::Shutdown);

@@ -135,7 +135,7 @@ pub trait Stage: Send + 'static {
     fn quarantine(&self, place: &InputPosition, input: &Self::Input, reason: Arc<str>)
     -> Option<Self::Input>;
 
-    /// An input to decide first when a shared store can be read again after an outage.
+    /// An input to decide first when the store is available again after an outage.
     fn store_recovered(&self) -> Option<Self::Input> {
         None
     }

@@ -25,8 +25,8 @@ use super::{
 
 /// Maximum number of waiting local inputs.
 const LOCAL_MAX: usize = 16 * 1024;
-/// A single failed read must not delay a page.
-const CUT_OFF_AFTER: Duration = Duration::from_secs(1);
+/// A store that fails for this long has an outage. A single failed request must not delay a page.
+pub(super) const CUT_OFF_AFTER: Duration = Duration::from_secs(1);
 
 pub struct Loop<S: Stage> {
     pub(super) stage: S,

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::ids::Ids as _;
+use pd_base::time::Timestamp;
 use pd_domain::command::{Actor, Bootstrap, Command, NewIntegration, NewUser, Operation};
+use pd_domain::event::EventAddress;
+use pd_domain::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
 use pd_domain::id::IdKey;
 use pd_domain::incidents::input::Input;
 use pd_domain::service::RoutingKey;
@@ -14,11 +17,12 @@ use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind, SeededFaults};
 use pd_pipeline::door::{self, DoorRegistration, Head};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::keyring::Keyring;
-use pd_pipeline::stage::{NoCrashMarker, Settings, WakeReason, Wakeup};
+use pd_pipeline::stage::{NoCrashMarker, PeerSettings, Settings, WakeReason, Wakeup};
 use pd_store::journal::JournalName;
 use uuid::Uuid;
 
 use super::fixture::{Fixture, Running, SeededIds, eager_settings};
+use super::takeover::shared_settings;
 
 const SEEDS: u64 = 12;
 const LIVES: u64 = 6;
@@ -134,12 +138,23 @@ async fn every_event_counts_once_and_every_key_is_one_incident() {
     }
 }
 
+async fn send_command(world: &Fixture, running: &Running<Incidents>, operation: Operation) {
+    let now = world.clock.now();
+    let command = Command {
+        id: world.ids.uuid(now),
+        actor: Actor { user: running.state().users.keys().next().copied(), token: None },
+        accepted_at: now,
+        idempotency_key: None,
+        operation,
+    };
+    running.handle.local.send(Input::Command(Box::new(command))).await.unwrap();
+}
+
 /// Creates an installation with one routing key for a flood, and one for a quiet alert source.
 async fn create_two_keys(world: &Fixture, noisy: RoutingKey, quiet: RoutingKey) {
     let running = run(world, 1).await;
     running.handle.local.send(bootstrap(world, noisy)).await.unwrap();
     world.wait_until("the account exists", || running.state().account.is_some()).await;
-    let (state, now) = (running.state(), world.clock.now());
     let integration = NewIntegration {
         name: "quiet".into(),
         kind: "events_api_v2_inbound_integration".into(),
@@ -147,15 +162,13 @@ async fn create_two_keys(world: &Fixture, noisy: RoutingKey, quiet: RoutingKey) 
         vendor: None,
         setup: Default::default(),
     };
-    let service = *state.services.keys().next().unwrap();
-    let command = Command {
-        id: world.ids.uuid(now),
-        actor: Actor { user: state.users.keys().next().copied(), token: None },
-        accepted_at: now,
-        idempotency_key: None,
-        operation: Operation::CreateIntegration { service, integration: Box::new(integration) },
-    };
-    running.handle.local.send(Input::Command(Box::new(command))).await.unwrap();
+    let service = *running.state().services.keys().next().unwrap();
+    send_command(
+        world,
+        &running,
+        Operation::CreateIntegration { service, integration: Box::new(integration) },
+    )
+    .await;
     world.wait_until("the key exists", || running.state().routing_keys.contains_key(&quiet)).await;
     running.stop().await;
 }
@@ -200,4 +213,75 @@ async fn a_quiet_trigger_overtakes_a_flood_and_counts_once_after_a_crash() {
     assert!(second.state().incidents.values().all(|incident| incident.alerts[0].events == 1));
     assert!(second.handle.replica.borrow().cursors.values().all(|cursor| cursor.ahead.is_empty()));
     second.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_quiet_trigger_overtakes_the_largest_backlog_that_a_server_admits() {
+    const FLOOD: usize = 64 * 1024;
+    let world = Fixture::new(1, NoFaults);
+    let (noisy, quiet) = (RoutingKey::from_random([7; 16]), RoutingKey::from_random([8; 16]));
+    create_two_keys(&world, noisy, quiet).await;
+    let door = Uuid::from_u128(1);
+    open_door(&world, door).await;
+    let entry = vec!["flood".to_owned(); 1024];
+    for _ in 0..FLOOD / entry.len() {
+        trigger(&world, door, noisy, &entry).await;
+    }
+    trigger(&world, door, quiet, &["quiet".to_owned()]).await;
+
+    world.set_faults(|op: &Op| match op.kind {
+        OpKind::Append => Fault::Stall(Duration::from_secs(1)),
+        _ => Fault::None,
+    });
+    let settings = Settings { batch_max: 10, ..eager_settings() };
+    let stage = || Incidents::new(Wakeup::default());
+    let running =
+        world.run_stage(world.process_env(1).0, stage, settings, || Box::new(NoCrashMarker)).await.unwrap();
+    world.wait_until("both incidents are open", || running.state().incidents.len() == 2).await;
+    let flood_events = running.state().incidents.values().next().unwrap().alerts[0].events;
+    assert!(flood_events < 1000, "the trigger waited for {flood_events} events");
+    running.kill().await;
+}
+
+/// Creates a heartbeat and pings it once. Returns its deadline.
+async fn start_heartbeat(world: &Fixture, running: &Running<Incidents>, number: u8) -> Timestamp {
+    let service = *running.state().services.keys().next().unwrap();
+    let (name, key) = (Some(format!("job {number}").into()), RoutingKey::from_random([number; 16]));
+    let fields =
+        HeartbeatChange { name, period: Some(Duration::from_secs(60)), ..HeartbeatChange::default() };
+    send_command(world, running, Operation::CreateHeartbeat(Box::new(NewHeartbeat { key, service, fields })))
+        .await;
+    let address = EventAddress { door: Uuid::nil(), seq: number.into(), index: 0 };
+    let ping = Ping { address, at: world.clock.now(), key, kind: PingKind::Success, detail: None };
+    running.handle.local.send(Input::Ping(ping)).await.unwrap();
+    let due_at = || running.state().heartbeats.values().find(|heartbeat| heartbeat.key == key)?.beat.due_at;
+    world.wait_until("the ping is recorded", || due_at().is_some()).await;
+    due_at().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_heartbeat_check_waits_after_an_outage_that_interrupted_an_append() {
+    let world = Fixture::new(1, NoFaults);
+    let (stage, settings) = (|| Incidents::new(Wakeup::default()), shared_settings(PeerSettings::default()));
+    let running =
+        world.run_stage(world.process_env(1).0, stage, settings, || Box::new(NoCrashMarker)).await.unwrap();
+    running.handle.local.send(bootstrap(&world, RoutingKey::from_random([7; 16]))).await.unwrap();
+    world.wait_until("the account exists", || running.state().account.is_some()).await;
+    // The first timer makes this server the owner of the later ones.
+    start_heartbeat(&world, &running, 1).await;
+    world.wait_until("the first heartbeat is missing", || running.state().incidents.len() == 1).await;
+    let due_at = start_heartbeat(&world, &running, 2).await;
+
+    world.clock.sleep(due_at.since(world.clock.now()) - Duration::from_secs(2)).await;
+    world.set_faults(|op: &Op| if op.kind == OpKind::Append { Fault::Unavailable } else { Fault::None });
+    let recover = async {
+        world.clock.sleep(Duration::from_millis(2500)).await;
+        world.set_faults(NoFaults);
+    };
+    tokio::join!(start_heartbeat(&world, &running, 3), recover);
+    world.clock.sleep(Duration::from_secs(10)).await;
+    assert_eq!(running.state().incidents.len(), 1, "the servers have time to report rejected pings");
+
+    world.wait_until("no ping was reported, so it pages", || running.state().incidents.len() == 2).await;
+    running.stop().await;
 }
