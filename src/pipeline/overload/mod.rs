@@ -25,7 +25,6 @@ mod throughput;
 mod ticket;
 
 pub use backlog::Backlog;
-pub(crate) use backlog::INPUTS_MAX as BACKLOG_INPUTS_MAX;
 pub use budget::{RetryBudget, RetryPermit};
 pub use latency::Latency;
 pub use limit::{Bound, Limit};

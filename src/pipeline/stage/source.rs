@@ -13,14 +13,13 @@ use uuid::Uuid;
 use super::cursor_check::check_cursor;
 use super::overtaking;
 use super::{Cursor, Error, InputPosition, SourceInput, Stage, WakeReason};
-use crate::overload::BACKLOG_INPUTS_MAX;
 
 /// Bytes read from one source at a time.
 const READ_BYTES: usize = 1 << 20;
 
 /// Reading a source pauses at this many undecided inputs. Only inputs that were read can overtake a flood, so this covers
-/// the largest backlog that a server admits, and the quiet senders that it accepts beyond that.
-const WAITING_MAX: usize = BACKLOG_INPUTS_MAX + BACKLOG_INPUTS_MAX / 4;
+/// the largest backlog that a server admits (65,536), and the quiet senders that it accepts beyond that.
+const WAITING_MAX: usize = 80 * 1024;
 
 /// Reading also pauses at this many undecided bytes, so that a backlog of large events cannot exhaust memory.
 const WAITING_BYTES_MAX: u64 = 64 << 20;
