@@ -56,8 +56,8 @@ pub(crate) fn reason_text(
             ("message", message(*channel, *rule, *waited, outcome))
         }
         PageReason::Cancelled { count, reason } => {
-            let messages = timeline_text::counted(*count, "notification");
-            ("cancelled", format!("{messages} not sent: {}", timeline_text::cancel_reason(*reason)))
+            let messages = timeline_text::counted(*count, "pending notification");
+            ("cancelled", format!("{messages} cancelled: {}", timeline_text::cancel_reason(*reason)))
         }
         PageReason::Planned { channel, rule, due, delay, .. } => {
             let notification = notification_name(*channel);

@@ -81,8 +81,9 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
             format!("{by} replied by {}", channel_name(*channel))
         }
         LogEntryKind::NotificationsCancelled { user, count, reason } => {
-            let messages = counted(*count, "notification");
-            format!("{messages} to {} not sent: {}", view.name(*user), cancel_reason(*reason))
+            let messages = counted(*count, "pending notification");
+            // One of them may be a retry whose first attempt did arrive, so this must not say "not sent".
+            format!("{messages} to {} cancelled: {}", view.name(*user), cancel_reason(*reason))
         }
         LogEntryKind::Annotated { content, edited: None } => format!("Note by {by}: {content}"),
         LogEntryKind::Annotated { content, edited: Some(_) } => format!("Note by {by} (edited): {content}"),

@@ -42,7 +42,7 @@ fn describe(explanation: &Explanation, moment: &TimeFormat) -> String {
     for person in &explanation.people {
         let (word, tone) = match (person.paged, person.told) {
             (_, true) => ("paged and notified", Tone::Good),
-            (true, false) => ("paged, not notified", Tone::Bad),
+            (true, false) => ("paged, no confirmed notification", Tone::Bad),
             (false, false) => ("not paged", Tone::Faint),
         };
         lines.push(format!("\n{}: {}", escape(person.user.name()), tone.paint(word)));

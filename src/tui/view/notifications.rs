@@ -53,7 +53,7 @@ impl Outcome {
             Self::Sent => ("✓", "+", "sent", theme.good),
             Self::Failed => ("✗", "!", "FAILED", theme.bad),
             Self::Unknown => ("?", "?", "unknown", theme.bad),
-            Self::Cancelled => ("–", "-", "not sent", theme.faint),
+            Self::Cancelled => ("–", "-", "stopped", theme.faint),
             Self::Nobody => ("✗", "!", "MISSED", theme.bad),
             Self::Reminded => ("↻", "r", "reminded", theme.plain),
         };
@@ -137,7 +137,7 @@ fn why(line: &LogLine) -> String {
 fn by(line: &LogLine) -> &str {
     line.notification.as_ref().map_or("", |sent| match sent.kind.as_str() {
         "push_notification" => "push",
-        // A message that was not sent has no channel.
+        // A cancelled message has no channel.
         "auto" => "",
         kind => kind,
     })

@@ -79,7 +79,7 @@ pub struct Notification {
     pub status: String,
     /// The provider's receipt, or the reason why delivery failed.
     pub detail: Option<String>,
-    /// Why the notification was not sent, if `status` is `cancelled`.
+    /// Why the notification was cancelled, if `status` is `cancelled`. An earlier, unconfirmed attempt may have arrived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cancel_reason: Option<String>,
 }
