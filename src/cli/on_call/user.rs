@@ -179,9 +179,10 @@ fn handoff_occasion(rule: &HandoffRule) -> String {
 const NO_SIGN_IN_CODES: &str =
     "receives pages but not sign-in codes; to enable codes, sign in again and verify it";
 
-/// `last sent 2 min ago; last failed 3 h ago: no balance`
+/// `sent successfully 2 min ago; last failed 3 h ago: no balance`. Successes are recorded only hourly, so there may have
+/// been later ones.
 pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> String {
-    let sent = health.last_sent_at.as_ref().map(|at| format!("last sent {}", moment.show(at)));
+    let sent = health.last_sent_at.as_ref().map(|at| format!("sent successfully {}", moment.show(at)));
     let why = health.last_failure.as_ref().map(|why| format!(": {}", escape(why))).unwrap_or_default();
     let unconfirmed = health.last_result.as_deref() == Some("unconfirmed");
     let failed = if unconfirmed { "last unconfirmed" } else { "last failed" };

@@ -50,7 +50,8 @@ pub struct ContactHealth {
     /// Why the most recent notification failed or is unconfirmed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<String>,
-    /// When a provider last accepted a notification for this address, in ISO 8601 format.
+    /// When a provider last accepted a notification for this address, in ISO 8601 format. After a success, further
+    /// successes update this at most once an hour, except for test pages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_sent_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

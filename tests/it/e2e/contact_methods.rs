@@ -88,7 +88,7 @@ fn a_test_says_what_came_of_each_contact_method() {
     assert_eq!((sent.len(), exit), (2, Some(0)), "{told}");
     assert_eq!((mail.mails().len(), ntfy.requests().len()), (2, 3));
     let shown = rig.ok(&["user", "show", "me"]);
-    assert!(shown.contains("last sent") && shown.contains("no balance"), "{shown}");
+    assert!(shown.contains("sent successfully") && shown.contains("no balance"), "{shown}");
 
     // Whom nothing reaches.
     let bob = json!({"user": {"type": "user", "name": "bob", "email": "bob@example.com"}});
