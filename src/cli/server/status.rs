@@ -88,14 +88,7 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
     }
     out += &buffer::describe(process, moment);
     out += &format_line(status);
-    let IncidentCounts { triggered, acknowledged, held, resolved, opened } = status.incidents;
-    let held = if held > 0 { format!("{held} held, ") } else { String::new() };
-    out += &format!(
-        "incidents: {triggered} triggered, {acknowledged} acknowledged, {held}{resolved} resolved recently, {opened} in total\n"
-    );
-    for stage in &process.stages {
-        out += &format!("{}\n", stage_line(stage));
-    }
+    out += &incident_and_stage_lines(status);
     out += &load_line(&process.load);
     for store in &process.stores {
         let state = match &store.error {
@@ -130,6 +123,24 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
         out += &format!("{}\n", Tone::Warning.paint(&escape(hint)));
     }
     out
+}
+
+fn incident_and_stage_lines(status: &Status) -> String {
+    let process = &status.process;
+    // Even a new installation has an entry, so this server started during an outage or is still starting.
+    let is_loading = process.stages.iter().any(|stage| stage.name == "incidents" && stage.position == 0);
+    if is_loading && !process.health.ready {
+        return "incidents: unknown until the server has loaded its data\n".to_owned();
+    }
+    let IncidentCounts { triggered, acknowledged, held, resolved, opened } = status.incidents;
+    let held = if held > 0 { format!("{held} held, ") } else { String::new() };
+    let mut lines = format!(
+        "incidents: {triggered} triggered, {acknowledged} acknowledged, {held}{resolved} resolved recently, {opened} in total\n"
+    );
+    for stage in &process.stages {
+        lines += &format!("{}\n", stage_line(stage));
+    }
+    lines
 }
 
 /// The name of a store, a job or a kind of work, without the internal terms that the API uses.
@@ -225,4 +236,21 @@ fn stage_line(stage: &Stage) -> String {
         (true, count) => format!("{count} pending, oldest {oldest:.1}s"),
     };
     format!("stage {name}: {role} at position {}, {backlog}", stage.position)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_that_has_not_loaded_its_data_does_not_report_zero_incidents() {
+        let mut status = Status::default();
+        status.process.stages.push(Stage { name: "incidents".to_owned(), ..Stage::default() });
+        assert_eq!(
+            incident_and_stage_lines(&status),
+            "incidents: unknown until the server has loaded its data\n"
+        );
+        status.process.stages[0].position = 1;
+        assert!(incident_and_stage_lines(&status).starts_with("incidents: 0 triggered"));
+    }
 }
