@@ -115,8 +115,13 @@ impl Session {
     /// Prints the error and returns its exit code.
     pub(super) fn report_error(&mut self, error: &anyhow::Error) -> Exit {
         if self.is_signed_out && matches!(error.downcast_ref(), Some(pd_client::Error::Auth { .. })) {
-            return CliError::auth("you are not signed in", "run `pd login`, or set PD_TOKEN")
-                .print(&mut self.out);
+            let has_explicit_url = self.explicit_target().is_ok_and(|(_, urls)| !urls.is_empty());
+            let hint = if has_explicit_url {
+                "--url and PD_URL do not use a saved login: set PD_TOKEN, or run `pd login URL` and omit them"
+            } else {
+                "run `pd login`, or set PD_TOKEN"
+            };
+            return CliError::auth("you are not signed in", hint).print(&mut self.out);
         }
         match report(error) {
             Some(report) => {

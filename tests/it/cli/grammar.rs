@@ -190,6 +190,10 @@ fn signing_in_is_explained() {
     has(&office.ends(2, "as eve pd list"), &["pd login URL"]);
     office.hire("eve", "");
     has(&office.ends(4, "as eve pd logout; as eve pd list"), &["you are not signed in", "run `pd login`"]);
+    has(
+        &office.ends(4, &format!("as eve pd list --url {url}")),
+        &["do not use a saved login", "set PD_TOKEN"],
+    );
 }
 
 #[test]
