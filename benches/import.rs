@@ -24,7 +24,9 @@ fn interrupted(kind: &str, source: &Source) -> Rig {
     let command =
         format!("echo secret | pd import {kind} --from {} --from-token-file - --retry 5s 2>&1", source.url);
     source.traffic.lock().unwrap().breaks_after = Some(700);
-    assert!(String::from_utf8_lossy(&rig.shell(&command).stdout).contains("again to resume the import"));
+    let output = rig.shell(&command);
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(said.contains("again to resume the import"), "{said}");
     source.traffic.lock().unwrap().breaks_after = None;
     twice(&rig, kind, &command);
     println!("{kind}: {} responses for one import", source.traffic.lock().unwrap().answered.len() / 2);
