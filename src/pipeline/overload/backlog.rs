@@ -49,8 +49,8 @@ const STALLED_AFTER: Duration = Duration::from_secs(10);
 /// Minimum limit, however slow the stages are: inputs that arrive together have to find space.
 const INPUTS_MIN: usize = 1024;
 
-/// Maximum limit, however fast the stages are: so many inputs are remembered. A stage must read at least this far ahead,
-/// or quiet senders cannot overtake the backlog.
+/// Upper bound on the limit, because the sender of each waiting input is tracked in memory. A stage must read at least
+/// this far ahead, or quiet senders cannot overtake the backlog.
 const INPUTS_MAX: usize = 64 << 10;
 
 /// Maximum number of remembered entries; if there are more, only every second is, then every fourth…
