@@ -181,9 +181,11 @@ async fn wait_for_token(
 
 pub(crate) async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit> {
     let client = session.client().await?;
+    // With `--url` and no token, a saved login may still be valid, so the rejection says nothing about it.
+    let has_credentials = client.target().context.is_some() || client.target().token.is_some();
     let own = match client.all(&endpoints::LIST_SESSIONS.call()).await {
-        // It has ended already.
-        Err(pd_client::Error::Auth { .. }) => None,
+        // The session has already expired or been revoked.
+        Err(pd_client::Error::Auth { .. }) if has_credentials => None,
         all => Some(all?.into_iter().find(|it| it.current).ok_or_else(|| {
             CliError::refused(
                 "this token was not issued by `pd login`",

@@ -227,6 +227,8 @@ fn a_terminal_is_admitted_in_a_browser_and_signs_out() {
         &office.run("as bob pd user show me; as bob pd session list; cp -r homes/bob homes/copy"),
         &["Bob", "(current)"],
     );
+    let explicit_url = format!("as bob pd logout --url {}", office.rig.url());
+    has(&office.ends(4, &explicit_url), &["--url and PD_URL do not use a saved login"]);
     has(&office.run("as bob pd logout"), &["signed out"]);
     office.ends(4, "as copy pd list");
     has(&office.ends(1, "pd logout"), &["not issued by `pd login`"]);
