@@ -136,9 +136,9 @@ fn hold_clause(view: &View<'_>, hold: &Hold) -> String {
 }
 
 fn message(channel: Channel, rule: MatchedRule, waited: Option<Duration>, outcome: &NotifyOutcome) -> String {
-    // The timeline has only the time of the outcome, not which of these it was.
-    let cause = if channel.spec().bundles { "bundling or the provider" } else { "the receiver" };
-    let delay = waited.map(|waited| format!(", delayed {} by {cause}", duration_text(waited)));
+    // The timeline does not record the cause, which may also be a retry, a backlog, a failover or a buffer replay.
+    let cause = if channel.spec().bundles { ", possibly by bundling" } else { "" };
+    let delay = waited.map(|waited| format!(", delayed {}{cause}", duration_text(waited)));
     let details = rule_suffix(rule) + &delay.unwrap_or_default();
     let notification = notification_name(channel);
     match outcome {
@@ -246,7 +246,11 @@ mod tests {
         assert_eq!(message(Channel::Sms, rule, None, &sent), "SMS sent");
         assert_eq!(
             message(Channel::Sms, rule, Some(Duration::from_secs(27)), &sent),
-            "SMS sent, delayed 27 s by bundling or the provider"
+            "SMS sent, delayed 27 s, possibly by bundling"
+        );
+        assert_eq!(
+            message(Channel::Webhook, rule, Some(Duration::from_secs(10)), &sent),
+            "webhook notification sent, delayed 10 s"
         );
     }
 }

@@ -14,10 +14,12 @@ use super::not_paged;
 use crate::action::ActionKind;
 use crate::id::{ContactMethodId, ScheduleId, UserId};
 use crate::incident::{
-    Agent, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason,
+    Agent, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
+    ResolveReason, Status,
 };
 use crate::incidents::state::State;
 use crate::notify::{self, NotificationId};
+use crate::purpose::Purpose;
 use crate::responder::Reply;
 use crate::schedule::ScheduleOnCall;
 use crate::user::{Channel, Occasion, Urgency, User};
@@ -378,10 +380,21 @@ impl Explainer<'_> {
         }
         let notify = self.notify;
         for page in notify.pages_of(Some(self.incident.number)) {
-            let of_user = notify.pages.get(&page).filter(|known| known.is_for(id));
+            let of_user =
+                notify.pages.get(&page).filter(|known| known.is_for(id) && !self.is_obsolete(known.purpose));
             for message in of_user.into_iter().flat_map(|known| known.open_ids(page)) {
                 self.planned(id, message, now);
             }
+        }
+    }
+
+    /// A notification that was being sent during an acknowledgment or resolution can stay planned, but is canceled
+    /// before its next attempt.
+    fn is_obsolete(&self, purpose: Purpose) -> bool {
+        match self.incident.status {
+            Status::Triggered => false,
+            Status::Acknowledged => purpose.escalates(),
+            Status::Resolved { .. } => purpose.asks(),
         }
     }
 

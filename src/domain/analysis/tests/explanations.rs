@@ -181,6 +181,13 @@ fn messages_that_wait_say_until_when_and_why() {
 }
 
 #[test]
+fn a_claimed_page_is_not_listed_as_planned_after_an_acknowledgment_or_resolution() {
+    check("policy ann 30m; 0m trigger db; 1s", "ann paged: 0m level 1; Email planned");
+    check("policy ann 30m; 0m trigger db; 1s ann ack 1", "ann paged: 0m level 1; 1s Acknowledged");
+    check("policy ann 30m; 0m trigger db; 1s ann resolve 1", "ann paged: 0m level 1; 1s Resolved");
+}
+
+#[test]
 fn a_message_that_did_not_arrive_reached_nobody() {
     check(
         "policy ann 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1",
