@@ -163,6 +163,26 @@ fn reads_are_marked_stale_while_the_database_is_down() {
 }
 
 #[test]
+fn a_server_restarted_during_an_outage_reports_the_database_error() {
+    let database = Server::start();
+    let watcher = http::Server::start();
+    let mut rig = prepare("one", &database.new_url(), &watcher);
+    rig.up();
+    database.crash();
+    rig.restart_without_database();
+
+    rig.wait_until("the cause is reported", TIMEOUT, || {
+        rig.get("/status").to_string().contains("Connection refused")
+    });
+    let (code, output) = run(&rig, "doctor");
+    assert_eq!(code, Some(1), "{output}");
+    has(&output, &["Connection refused", "check the server's log and its database"]);
+
+    database.up();
+    rig.wait_until("the server is ready", TIMEOUT, || rig.get("/health").status == 200);
+}
+
+#[test]
 fn a_server_that_cannot_read_the_journal_is_reported() {
     let url = shared().new_url();
     let watcher = http::Server::start();

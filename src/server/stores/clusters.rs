@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::append_timings::AppendTimings;
-use super::lazy_store::{LazyArchive, OpenFailure, OpenState, open_with_retries};
+use super::lazy_store::{LazyArchive, OpenFailure, OpenState, open_with_retries, wait_until_open};
 
 /// How long a start waits for its stores; it continues without those that do not answer.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +37,9 @@ impl Cluster {
 
     /// `None` if it never opens.
     pub(crate) async fn opened(&self) -> Option<Database> {
-        wait_until_open(self.store.clone()).await.ok()
+        let mut store = self.store.clone();
+        let settled = store.wait_for(|state| matches!(state, OpenState::Open(_) | OpenState::Unusable(_)));
+        settled.await.ok()?.store().ok()
     }
 
     /// Why nothing can be stored in it at present, as far as is known without trying.
@@ -124,8 +126,10 @@ impl Clusters {
 
 impl Opener {
     fn store(&self, url: StoreUrl) -> watch::Receiver<OpenState<Database>> {
+        let (publish, opening) = watch::channel(OpenState::Pending);
+        let name = url.to_string();
         let of = self.clone();
-        self.begin(url.to_string(), move || {
+        let attempt = move || {
             let (url, of) = (url.clone(), of.clone());
             async move {
                 let database = Database::open(&url, &of.settings, Purpose::Serving, of.clock, of.ids)
@@ -136,16 +140,18 @@ impl Opener {
                 }
                 Ok(database)
             }
-        })
+        };
+        let by = (Arc::clone(&self.clock), Arc::clone(&self.ids));
+        tokio::spawn(open_with_retries(name, publish, by, self.shutdown.clone(), attempt));
+        opening
     }
 
     fn journal(&self, cluster: &Cluster) -> watch::Receiver<OpenState<Arc<dyn JournalStore>>> {
-        let cluster = cluster.clone();
-        self.begin("journals".to_owned(), move || {
-            let Cluster { url, store, .. } = cluster.clone();
+        let url = cluster.url.clone();
+        self.open_in(cluster.store.clone(), "journals", move |database| {
+            let url = url.clone();
             async move {
-                let journals =
-                    wait_until_open(store).await?.journals(Namespace::JOURNALS).await.map_err(failed)?;
+                let journals = database.journals(Namespace::JOURNALS).await.map_err(failed)?;
                 match journal::find_unusable(&*journals).await {
                     Ok(None) => Ok(journals as Arc<dyn JournalStore>),
                     Ok(Some(refused)) => {
@@ -161,20 +167,18 @@ impl Opener {
         &self,
         store: watch::Receiver<OpenState<Database>>,
     ) -> watch::Receiver<OpenState<Arc<dyn Archive>>> {
-        self.begin("archive".to_owned(), move || {
-            let store = store.clone();
-            async move {
-                let archive =
-                    wait_until_open(store).await?.archive(Namespace::ARCHIVE).await.map_err(failed)?;
-                Ok(Arc::new(archive) as Arc<dyn Archive>)
-            }
+        self.open_in(store, "archive", |database| async move {
+            let archive = database.archive(Namespace::ARCHIVE).await.map_err(failed)?;
+            Ok(Arc::new(archive) as Arc<dyn Archive>)
         })
     }
 
-    fn begin<T, F>(
+    /// Opens a part of a database in the background, as soon as the database itself is open.
+    fn open_in<T, F>(
         &self,
-        name: String,
-        attempt: impl Fn() -> F + Send + 'static,
+        database: watch::Receiver<OpenState<Database>>,
+        name: &'static str,
+        attempt: impl Fn(Database) -> F + Send + 'static,
     ) -> watch::Receiver<OpenState<T>>
     where
         T: Send + Sync + 'static,
@@ -182,7 +186,12 @@ impl Opener {
     {
         let (publish, opening) = watch::channel(OpenState::Pending);
         let by = (Arc::clone(&self.clock), Arc::clone(&self.ids));
-        tokio::spawn(open_with_retries(name, publish, by, self.shutdown.clone(), attempt));
+        let shutdown = self.shutdown.clone();
+        tokio::spawn(async move {
+            let Some(database) = wait_until_open(database, &publish).await else { return };
+            open_with_retries(name.to_owned(), publish, by, shutdown, move || attempt(database.clone()))
+                .await;
+        });
         opening
     }
 }
@@ -196,20 +205,6 @@ async fn first_attempt<T>(mut of: watch::Receiver<OpenState<T>>) -> Result<bool,
         Ok(OpenState::Unusable(reason)) => Err(reason.to_string()),
         Ok(OpenState::Open(_)) => Ok(true),
         Ok(OpenState::Pending | OpenState::Retrying(_)) | Err(_) => Ok(false),
-    }
-}
-
-/// The store, once it is open.
-async fn wait_until_open(mut store: watch::Receiver<OpenState<Database>>) -> Result<Database, OpenFailure> {
-    let away = |again, reason: &str| OpenFailure { retry: again, reason: reason.to_owned() };
-    let ended =
-        |opening: &OpenState<Database>| matches!(opening, OpenState::Open(_) | OpenState::Unusable(_));
-    match store.wait_for(ended).await.as_deref() {
-        Ok(OpenState::Open(store)) => Ok(store.clone()),
-        Ok(OpenState::Unusable(reason)) => Err(away(false, reason)),
-        Ok(OpenState::Pending | OpenState::Retrying(_)) | Err(_) => {
-            Err(away(true, "the server is shutting down"))
-        }
     }
 }
 

@@ -102,6 +102,32 @@ pub(crate) async fn open_with_retries<T, F>(
     }
 }
 
+/// Waits until `dependency` is open, and publishes its failures meanwhile, so that errors name the real cause. Returns
+/// `None` if it is unusable or the process shuts down.
+pub(crate) async fn wait_until_open<D: Clone, T>(
+    mut dependency: watch::Receiver<OpenState<D>>,
+    publish: &watch::Sender<OpenState<T>>,
+) -> Option<D> {
+    loop {
+        let state = dependency.borrow_and_update().clone();
+        match state {
+            OpenState::Pending => {}
+            OpenState::Retrying(reason) => {
+                publish.send_replace(OpenState::Retrying(reason));
+            }
+            OpenState::Unusable(reason) => {
+                publish.send_replace(OpenState::Unusable(reason));
+                return None;
+            }
+            OpenState::Open(opened) => {
+                publish.send_replace(OpenState::Pending);
+                return Some(opened);
+            }
+        }
+        dependency.changed().await.ok()?;
+    }
+}
+
 impl Archive for LazyArchive {
     fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move { self.store()?.put(incidents).await })

@@ -51,6 +51,9 @@ fn what_is_wrong_is_told_with_what_to_do() {
     assert_eq!(state(&wrong, "config").0, "warn", "{wrong}");
     let todo = wrong["findings"].as_array().unwrap().iter().find(|it| it["what"] == "config").unwrap();
     assert!(todo["todo"].as_str().unwrap().starts_with("chmod 600 "), "{todo}");
+    let (code, signed_out, text) = report(&rig, &["--url", &rig.url()]);
+    assert_eq!((code, state(&signed_out, "token")), (Some(1), ("fail", "no token is configured")));
+    assert!(!text.contains("rejected the token"), "{text}");
     // Users have only the console, which this server does not have: `pd check` and `pd doctor` both report it.
     let (_, unreached, _) = report(&rig, &[]);
     let check = rig.command().args(["check", "-o", "json"]).output().unwrap();

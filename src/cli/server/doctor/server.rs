@@ -120,11 +120,7 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
             return findings;
         }
         Err(error) => {
-            findings.push(Finding::fail(
-                "status",
-                error.to_string(),
-                "check the token, or use a different one",
-            ));
+            findings.push(status_failure(&error, client.target().token.is_some()));
             return findings;
         }
     };
@@ -145,6 +141,22 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
         Err(error) => findings.push(Finding::warn("mail", error.to_string(), "run `pd check` to retry")),
     }
     findings
+}
+
+fn status_failure(error: &Error, has_token: bool) -> Finding {
+    match error {
+        Error::Auth { .. } if !has_token => {
+            Finding::fail("status", "cannot be read without a token", TOKEN_HINT)
+        }
+        Error::Auth { .. } => {
+            Finding::fail("status", error.to_string(), "check the token, or use a different one")
+        }
+        _ => Finding::fail(
+            "status",
+            error.to_string(),
+            "check the server's log and its database, then try again",
+        ),
+    }
 }
 
 async fn token_owner(client: &Client) -> Finding {
