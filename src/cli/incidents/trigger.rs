@@ -88,7 +88,11 @@ impl DeliveryArgs {
 
     pub(crate) fn require_routing_key<'a>(&'a self, client: &'a Client) -> anyhow::Result<&'a str> {
         self.routing_key(client).ok_or_else(|| {
-            let hint = "pass --routing-key, set PD_ROUTING_KEY, or add `routing_key` to the context";
+            let hint = if client.target().context.is_some() {
+                "pass --routing-key, set PD_ROUTING_KEY, or add `routing_key` to the context"
+            } else {
+                "pass --routing-key or set PD_ROUTING_KEY; --url and PD_URL do not use a context's routing key"
+            };
             CliError::usage("no routing key is set", hint).into()
         })
     }

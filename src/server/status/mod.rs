@@ -194,7 +194,11 @@ impl StatusSources {
     fn failed_jobs(&self) -> Vec<String> {
         let scheduled = self.scheduled.borrow();
         let failed = scheduled.iter().filter_map(|(job, status)| Some((job, status.failure.as_ref()?)));
-        failed.map(|(job, reason)| format!("{job} failed and will be retried: {reason}")).collect()
+        failed
+            .map(|(job, reason)| {
+                format!("background job `{job}` failed on its last run and will be retried: {reason}")
+            })
+            .collect()
     }
 
     fn stores(&self, closed: Option<&String>) -> Vec<Store> {

@@ -63,7 +63,7 @@ async fn errors_say_what_to_do() {
     let no_key = Machine::new().env("PD_URL", &fake.url());
     assert_snapshot!(no_key.pd("trigger x").await.snapshot_text(), @r"
     ! error: no routing key is set
-    ! hint: pass --routing-key, set PD_ROUTING_KEY, or add `routing_key` to the context
+    ! hint: pass --routing-key or set PD_ROUTING_KEY; --url and PD_URL do not use a context's routing key
     = 2
     ");
     assert_snapshot!(no_key.pd("trigger x --routing-key 0").await.snapshot_text(), @r"

@@ -201,7 +201,7 @@ fn the_archive_outlives_a_read_only_disk() {
     world.rig.advance_clock(Duration::from_secs(11));
     world.rig.wait_until("the status names what the archive lacks", LIMIT, || {
         let hints = world.status()["hints"].to_string();
-        hints.contains("archiving failed") && hints.contains("read-only")
+        hints.contains("`archiving` failed") && hints.contains("read-only")
     });
     assert_eq!(resolved(), 1);
     assert!(world.rig.ok(&["show", "kept"]).contains("disk of kept is full"));
