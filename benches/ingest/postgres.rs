@@ -9,7 +9,7 @@ use pd_kit::bench::server;
 use pd_kit::postgres::{PORT, Server, url};
 use pd_kit::rig::Rig;
 
-use crate::quorum::print_load;
+use crate::quorum::{print_load, start_intake_only};
 use crate::{Options, TIMEOUT, figure, median, plan};
 
 /// A day in the measurement of space. The journals keep that much, as they do by default.
@@ -42,7 +42,7 @@ pub(crate) fn run(options: &Options) -> bool {
         let doors = url(&[primary.address], &schema);
         rig.configure(&format!("[store]\ndefault = \"postgres://127.0.0.1:1/nowhere\"\ndoors = {doors:?}"));
         rig.add_arguments(&["--without-controls"]);
-        rig.up();
+        start_intake_only(&mut rig);
         for ((name, ratios), load) in names.iter().zip(&mut ratios).zip([run(&rig, Some(1)), one_key, paged])
         {
             print_load(name, &load);

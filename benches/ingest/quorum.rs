@@ -11,6 +11,7 @@ use pd_kit::bench::load::{self, End, Load, Template};
 use pd_kit::bench::server;
 use pd_kit::cluster::{Cluster, Datacenter, Speed};
 use pd_kit::datacenter::{Installation, configuration};
+use pd_kit::rig::Rig;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -110,9 +111,15 @@ fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: 
     let rig = &mut installation.servers[0];
     rig.term();
     rig.configure(&configuration);
-    rig.up();
+    start_intake_only(rig);
     let end = End::After(options.seconds);
     load::run(&plan(options.connections, &rig.context().address, server::template(rig), end))
+}
+
+/// Starts a server that can store events but not process them. It never becomes ready to page.
+pub(crate) fn start_intake_only(rig: &mut Rig) {
+    rig.listen().unwrap();
+    rig.wait_until("it accepts events", TIMEOUT, || rig.get("/health?check=intake").status == 200);
 }
 
 pub(crate) fn print_load(name: &str, load: &Load) {
