@@ -119,7 +119,8 @@ fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: 
 /// Starts a server that can store events but not process them. It never becomes ready to page.
 pub(crate) fn start_intake_only(rig: &mut Rig) {
     rig.listen().unwrap();
-    rig.wait_until("it accepts events", TIMEOUT, || rig.get("/health?check=intake").status == 200);
+    // The first event waits until the journal is open, which must not count toward the measurement.
+    load::run(&plan(1, &rig.context().address, server::template(rig), End::Accepted(1)));
 }
 
 pub(crate) fn print_load(name: &str, load: &Load) {
