@@ -17,6 +17,7 @@ impl incidents::fact::FactName {
             | Self::ResponderReplied
             | Self::UserDeleted
             | Self::ContactMethodRemoved
+            | Self::TimersCorrected
             | Self::EpochStarted
             | Self::FormatEnabled
             | Self::DeliveryFailed => true,
@@ -93,7 +94,7 @@ impl incidents::fact::FactName {
             | Self::EscalationExhausted
             | Self::FallbackPaged
             | Self::PagingDeferred
-            | Self::TimersCorrected
+            | Self::ClockCorrectionSet
             | Self::RetryScheduled
             | Self::RetriesAdvanced
             | Self::ReportWaitSet
@@ -174,6 +175,7 @@ impl notify::FactName {
             | Self::MessageDiscounted
             | Self::NotificationPlanned
             | Self::NotificationsClaimed
+            | Self::ClaimShortened
             | Self::NotificationAdvanced
             | Self::NotificationPostponed
             | Self::FormatEnabled

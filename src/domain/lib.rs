@@ -15,6 +15,7 @@ pub mod budget;
 pub mod business_service;
 pub mod change_event;
 pub mod channel;
+pub mod clock_step;
 pub mod command;
 pub mod conference_bridge;
 mod consumed_facts;

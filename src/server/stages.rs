@@ -30,6 +30,7 @@ use crate::drills::drill_transport;
 use crate::drills::fault_injection::FaultInjector;
 use crate::startup::data_dir::DataDir;
 use crate::status::peers;
+use crate::status::sign_of_life::SignOfLife;
 
 /// The handles of the stages. Their tasks do not run yet.
 pub(super) struct Stages {
@@ -107,10 +108,14 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         // Others take over after the stall timeout, and up to as long again.
         Sharing::Shared(peers) => Some(peers.stall_timeout * 2),
     };
-    let (incidents_loop, incidents) = Loop::load_on_run(stage, world.clone(), of_incidents, wakeup, marker);
+    let (mut incidents_loop, incidents) =
+        Loop::load_on_run(stage, world.clone(), of_incidents, wakeup, marker);
     let mut loading = None;
     if leave_for.is_none() {
         loading = Some((load(threads, &stores.incidents), load(threads, &stores.notify)));
+        if let Some((last_seen, _)) = SignOfLife::of(data_dir).last() {
+            incidents_loop.resume_clock_watch(last_seen);
+        }
         incidents_loop.publish_part(load_keys(&*stores.incidents).await.unwrap_or_default());
     }
     let transports = Arc::new(preflight::transports(config, &world.clock)?);

@@ -1,6 +1,7 @@
 //! The facts in the incidents journal. Stored names never change their meaning.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::long_ids::IdShift;
 use crate::merged_source::MergedSource;
@@ -19,6 +20,7 @@ use crate::answer::conversation::{DecidedAnswer, MessageNote};
 use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
+use crate::clock_step::ClockCorrection;
 use crate::command::CommandResult;
 use crate::conference_bridge::ConferenceBridge;
 use crate::cover::CoverRequest;
@@ -537,9 +539,13 @@ pub enum Fact {
         purpose: Purpose,
         at: Timestamp,
     },
-    /// The incident last changed at a time that is now in the future, so these timers were brought forward. From format 8.
+    /// What remains to be corrected after the clock was set back. From format 8.
+    ClockCorrectionSet(Option<Box<ClockCorrection>>),
+    /// The clock was set back, so these timers were brought forward. The notify stage does the same for the incident's
+    /// notifications. From format 8.
     TimersCorrected {
         number: IncidentNumber,
+        back_by: Duration,
         timers: Vec<(super::state::Timer, Timestamp)>,
         at: Timestamp,
     },

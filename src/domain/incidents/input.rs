@@ -6,6 +6,7 @@ use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use crate::change_event::IncomingChange;
+use crate::clock_step::ClockStep;
 use crate::command::Command;
 use crate::event::{DedupKey, Event, EventAddress};
 use crate::heartbeat::Ping;
@@ -45,6 +46,8 @@ pub enum Input {
     Restored,
     /// This process can read the store again after an outage.
     StoreRecovered,
+    /// This process has seen its wall clock go back.
+    ClockSetBack(ClockStep),
 }
 
 /// An input that the rules cannot process.

@@ -20,6 +20,7 @@ use crate::answer::conversation::{DecidedAnswer, SentMessage};
 use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
+use crate::clock_step::ClockCorrection;
 use crate::command::CommandResult;
 use crate::cover::CoverRequest;
 use crate::directions::RequestResult;
@@ -146,6 +147,8 @@ pub enum Record {
     History(HistoryRecord),
     /// From format 8.
     RetryPace(PolicyId, RetryPace),
+    /// From format 8.
+    ClockCorrection(ClockCorrection),
 }
 
 /// Totals since the installation was set up.
@@ -219,6 +222,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.ledger.accepted.iter().map(|(hour, count)| Record::Accepted(*hour, *count)))
         .chain(state.ledger.lapses.iter().cloned().map(Record::Lapse))
         .chain(state.retry_paces.iter().map(|(policy, pace)| Record::RetryPace(*policy, *pace)))
+        .chain(state.clock_correction.map(Record::ClockCorrection))
         .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
         .chain(state.sign_ins.iter().map(|(user, it)| Record::SignIns(*user, Arc::clone(it))))
         .chain(state.weekly_reports.iter().map(|(user, it)| Record::WeeklyReport(*user, Arc::clone(it))))
@@ -309,6 +313,7 @@ fn insert_record(state: &mut State, record: Record) {
     match record {
         Record::Format(format) => state.format = format,
         Record::RequiresFormat7 {} | Record::RequiresFormat8 {} => {}
+        Record::ClockCorrection(correction) => state.clock_correction = Some(correction),
         Record::RetryPace(policy, pace) => _ = state.retry_paces.insert(policy, pace),
         Record::LinksRevoked(at) => state.links_revoked_at = at,
         Record::Account(account) => state.account = Some(account),

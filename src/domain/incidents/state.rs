@@ -19,6 +19,7 @@ use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::business_service::BusinessService;
 use crate::change_event::ChangeEvent;
+use crate::clock_step::ClockCorrection;
 use crate::command::CommandResult;
 use crate::cover::CoverRequest;
 use crate::directions::RequestResult;
@@ -146,6 +147,7 @@ pub struct State {
     pub dropped_total: u64,
     /// Incidents that have timers, by `updated_at`.
     pub timed: OrdSet<(Timestamp, IncidentNumber)>,
+    pub clock_correction: Option<ClockCorrection>,
     /// Open incidents that page nobody for now.
     pub held: OrdSet<IncidentNumber>,
     /// Snoozed incidents with several alerts, which stay open while one of them flaps.

@@ -35,6 +35,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             }
             message_claimed(state, ids, *at);
         }
+        Fact::ClaimShortened { id, deadline } => shorten_claim(state, *id, *deadline),
         Fact::NotificationAdvanced { id, due } => {
             let Some(message) = remove(state, *id) else { return };
             let alone = message.alone || stands_in_for_first(state, *id, &message, *due);
@@ -215,6 +216,14 @@ fn claim(state: &mut State, id: NotificationId, progress: Progress, at: Timestam
     let first_tried = message.first_tried.or(Some(at));
     state.counts.claimed += 1;
     insert(state, id, Notification { attempts, first_tried, progress, ..message });
+}
+
+fn shorten_claim(state: &mut State, id: NotificationId, deadline: Timestamp) {
+    let Some(mut message) = remove(state, id) else { return };
+    if let Progress::Claimed { process, .. } = message.progress {
+        message.progress = Progress::Claimed { process, deadline };
+    }
+    insert(state, id, message);
 }
 
 fn ended(state: &mut State, id: NotificationId, outcome: &NotifyOutcome, at: Timestamp) {

@@ -40,8 +40,10 @@ pub enum Fact {
         deadline: Timestamp,
         at: Timestamp,
     },
-    /// A planned notification is due earlier: it is the user's next contact method, and an earlier one failed or has an
-    /// unknown outcome.
+    /// The clock was set back since the claim. From format 8.
+    ClaimShortened { id: NotificationId, deadline: Timestamp },
+    /// A planned notification is due earlier: it is the user's next contact method and an earlier one failed or has an
+    /// unknown outcome, or the clock was set back.
     NotificationAdvanced { id: NotificationId, due: Timestamp },
     /// The provider surely did not accept it, or the receiver recognises repeats. It is sent again.
     NotificationPostponed {

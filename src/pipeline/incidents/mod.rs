@@ -10,6 +10,7 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::budget::Budget;
+use pd_domain::clock_step::ClockStep;
 use pd_domain::event::{EventAction, EventAddress, Severity};
 use pd_domain::incidents::decide::decide_within;
 use pd_domain::incidents::evolve::evolve;
@@ -125,12 +126,17 @@ impl Stage for Incidents {
             | Input::DoorDrained { .. }
             | Input::Archived { .. }
             | Input::StoreRecovered
+            | Input::ClockSetBack(_)
             | Input::Restored => bare,
         }))
     }
 
     fn store_recovered(&self) -> Option<Input> {
         Some(Input::StoreRecovered)
+    }
+
+    fn clock_set_back(&self, step: ClockStep) -> Option<Input> {
+        Some(Input::ClockSetBack(step))
     }
 
     /// A door is finished when both its journals are.

@@ -49,6 +49,7 @@ impl Deferred {
                 | Fact::MessageDiscounted { .. }
                 | Fact::WindowsEnded { .. }
                 | Fact::NotificationPlanned { .. }
+                | Fact::ClaimShortened { .. }
                 | Fact::NotificationAdvanced { .. }
                 | Fact::PageSettled { .. }
                 | Fact::DeliveryFailed { .. }

@@ -7,6 +7,7 @@
 mod append;
 mod batch;
 mod body;
+mod clock_watch;
 mod crash_marker;
 mod cursor_check;
 mod error;
@@ -55,6 +56,7 @@ pub use watchdog::{DECIDE_MAX, Watchdog};
 
 use pd_base::time::Timestamp;
 use pd_domain::budget::Budget;
+use pd_domain::clock_step::ClockStep;
 use pd_store::journal::{Entry, JournalName, Seq};
 
 /// An input as it was read from a source.
@@ -149,6 +151,11 @@ pub trait Stage: Send + 'static {
 
     /// An input to decide first when the store is available again after an outage.
     fn store_recovered(&self) -> Option<Self::Input> {
+        None
+    }
+
+    /// An input to decide when this process has seen its wall clock go back.
+    fn clock_set_back(&self, _step: ClockStep) -> Option<Self::Input> {
         None
     }
 

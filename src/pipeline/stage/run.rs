@@ -11,6 +11,7 @@ use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
 use super::batch::BatchResult;
+use super::clock_watch::ClockWatch;
 use super::load::StartBlocker;
 use super::overtaking::{BatchThrottle, PAUSE_AFTER_FAILURE};
 use super::ownership::Ownership;
@@ -79,6 +80,7 @@ pub struct Loop<S: Stage> {
     pub(super) successful_checks: [Duration; 2],
     /// When the oldest input was accepted, if the latest check found another process behind on it.
     pub(super) remote_backlog_since: Option<Timestamp>,
+    clock_watch: ClockWatch,
     polled_at: Duration,
     checked_at: Duration,
     /// Whether the last failure was a read.
@@ -174,6 +176,7 @@ impl<S: Stage> Loop<S> {
             sources_checked_at: None,
             successful_checks: [world.clock.monotonic(); 2],
             remote_backlog_since: None,
+            clock_watch: ClockWatch::default(),
             polled_at: world.clock.monotonic(),
             read_failed: false,
             follow_failed: false,
@@ -202,6 +205,11 @@ impl<S: Stage> Loop<S> {
             synced_at,
         };
         (this, handle)
+    }
+
+    /// Lets the stage notice a clock that was set back while no process ran. `last_seen` is the previous process's last time.
+    pub fn resume_clock_watch(&mut self, last_seen: Timestamp) {
+        self.clock_watch = ClockWatch::resume(last_seen, &*self.env.clock);
     }
 
     /// Runs until shutdown.
@@ -249,6 +257,7 @@ impl<S: Stage> Loop<S> {
             self.read_sources().await?;
             self.take_local_inputs();
             self.decide_takeovers();
+            self.watch_clock();
             let result = self.process_batch().await;
             self.stage.on_batch_ended();
             match result? {
@@ -257,6 +266,19 @@ impl<S: Stage> Loop<S> {
                 BatchResult::Shutdown => return Ok(()),
             }
             self.note_progress();
+        }
+    }
+
+    fn watch_clock(&mut self) {
+        let Some(step) = self.clock_watch.check(&*self.env.clock) else { return };
+        // A process that only follows has set no timers, and servers whose clocks step together must not each move them.
+        if !self.ownership.owns(WorkKind::Consuming) && !self.ownership.owns(WorkKind::Timers) {
+            return;
+        }
+        if let Some(input) = self.stage.clock_set_back(step) {
+            tracing::warn!(seconds = step.back_by.as_secs(), "the clock was set back; correcting timers");
+            // At the front, it is in the next batch however many others wait.
+            self.local_inputs.insert(0, input);
         }
     }
 

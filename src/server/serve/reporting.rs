@@ -24,7 +24,7 @@ impl Server {
         let (publish, process) = watch::channel(Arc::new(self.sources.process_status()));
         tokio::spawn(Arc::clone(&self.sources).run(publish));
         let StoreKind::Clusters(clusters) = &self.stores.kind else {
-            return (process, Predecessor::File(SignOfLife(self.data_dir.at("alive"))));
+            return (process, Predecessor::File(SignOfLife::of(&self.data_dir)));
         };
         let (publish_first, first_reports) = oneshot::channel();
         if let Some(doors) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors")) {

@@ -8,13 +8,19 @@ use std::time::{Duration, SystemTime};
 use pd_base::time::Timestamp;
 use pd_domain::activity::AwayCause;
 
+use crate::startup::data_dir::DataDir;
+
 const STOPPED: &str = "stopped\n";
 const RUNNING: &str = "running\n";
 
 /// Failures are ignored: without the file, the time away counts from the last record in the store.
-pub(crate) struct SignOfLife(pub(crate) PathBuf);
+pub(crate) struct SignOfLife(PathBuf);
 
 impl SignOfLife {
+    pub(crate) fn of(data_dir: &DataDir) -> Self {
+        Self(data_dir.at("alive"))
+    }
+
     /// What the previous process has left.
     pub(crate) fn last(&self) -> Option<(Timestamp, AwayCause)> {
         let since_1970 =

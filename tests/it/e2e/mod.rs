@@ -8,6 +8,7 @@ mod answers;
 mod as_code;
 mod bad_input;
 mod calendars;
+mod clock;
 mod contact_methods;
 mod demo;
 mod doctor;

@@ -27,9 +27,18 @@ impl Rig {
 
     /// Puts the clock forward by whole seconds. Timers that become due fire with the next input at the latest.
     pub fn advance_clock(&self, by: Duration) {
+        self.change_clock(|ahead| ahead + by.as_secs());
+    }
+
+    /// Takes back whole seconds of [`advance_clock`](Self::advance_clock).
+    pub fn set_clock_back(&self, by: Duration) {
+        self.change_clock(|ahead| ahead - by.as_secs());
+    }
+
+    fn change_clock(&self, seconds_ahead: impl FnOnce(u64) -> u64) {
         let file = OpenOptions::new().write(true).open(self.home().join(AHEAD_FILE));
         let file = file.expect("`control_clock` was called");
-        file.set_len(file.metadata().unwrap().len() + by.as_secs()).unwrap();
+        file.set_len(seconds_ahead(file.metadata().unwrap().len())).unwrap();
     }
 
     /// A line for [`shell`](Self::shell), after which commands have the server's clock.

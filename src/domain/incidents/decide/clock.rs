@@ -1,8 +1,7 @@
 //! Corrects the timers that were set while the clock was ahead.
 //!
-//! The journal has only wall clock times, and an idle system appends nothing, so the size of the correction is unknown. It is
-//! at least the distance from now to the latest recorded change, and timers move by that much. They stay late by the time
-//! between that change and the correction, and never take longer than their full length from now.
+//! The process that decides normally measures the step. If none has, as after a failover, changes that lie in the future
+//! give it away. Their distance from now is a lower bound, so timers then stay late by the time since the latest change.
 
 use std::time::Duration;
 
@@ -10,9 +9,12 @@ use pd_base::time::Timestamp;
 
 use super::draft::Draft;
 use super::{escalation, retry};
+use crate::clock_step::{ClockCorrection, ClockStep};
+use crate::heartbeat::{Heartbeat, PingKind};
 use crate::id::IncidentNumber;
 use crate::incident::{Hold, HoldReason, Incident, LogEntryKind};
 use crate::incidents::fact::Fact;
+use crate::incidents::input::Input;
 use crate::incidents::state::{State, Timer};
 
 /// A change that is further in the future cannot be explained by the difference between two healthy clocks.
@@ -24,32 +26,93 @@ pub(super) fn is_from_wrong_clock(recorded_at: Timestamp, now: Timestamp) -> boo
 
 /// Whether a decision is needed although no timer is due.
 pub fn has_timers_to_correct(state: &State, now: Timestamp) -> bool {
-    state.has_format_8() && state.timed.get_max().is_some_and(|(at, _)| is_from_wrong_clock(*at, now))
+    due_correction(state, &[], now).is_some()
 }
 
-pub(super) fn correct_timers(draft: &mut Draft) {
-    let now = draft.now;
-    if !has_timers_to_correct(&draft.state, now) {
-        return;
+pub(super) fn correct_timers(draft: &mut Draft, batch: &[Input]) {
+    let Some(mut correction) = due_correction(&draft.state, batch, draft.now) else { return };
+    let has_more_heartbeats = correct_heartbeats(draft, correction.step);
+    let has_more_incidents = correct_incidents(draft, &mut correction);
+    let rest = (has_more_heartbeats || has_more_incidents).then_some(correction);
+    if rest != draft.state.clock_correction {
+        draft.emit(Fact::ClockCorrectionSet(rest.map(Box::new)));
     }
-    let timed = draft.state.timed.clone();
-    let Some(set_back_by) = timed.get_max().map(|(latest, _)| latest.since(now)) else { return };
-    // The latest change is corrected last, so that a decision that continues this work still finds it.
-    let recent = timed.range((now.plus(SET_BACK_AFTER), IncidentNumber::new(0))..);
-    let affected = recent.filter(|(at, _)| is_from_wrong_clock(*at, now));
-    draft.budget.for_each(draft, affected, |draft, &(_, number)| {
-        let Some(incident) = draft.incident(number) else { return };
-        let timers = corrected_timers(&draft.state, incident, now, set_back_by);
-        draft.emit(Fact::TimersCorrected { number, timers, at: now });
+}
+
+fn due_correction(state: &State, batch: &[Input], now: Timestamp) -> Option<ClockCorrection> {
+    if !state.has_format_8() {
+        return None;
+    }
+    let steps = batch.iter().filter_map(|input| match input {
+        Input::ClockSetBack(step) => Some(*step),
+        _ => None,
     });
+    let latest_change = state.timed.get_max().map_or(now, |(at, _)| *at);
+    let lower_bound = latest_change.since(now);
+    let step = match (steps.reduce(ClockStep::followed_by), state.clock_correction) {
+        (None, Some(unfinished)) => return Some(unfinished),
+        // Starting over makes the corrected timers early, which is safer than leaving the others late.
+        (Some(measured), Some(unfinished)) => unfinished.step.followed_by(measured),
+        // A step across a crash is underestimated.
+        (Some(measured), None) => ClockStep { back_by: measured.back_by.max(lower_bound), ..measured },
+        (None, None) if is_from_wrong_clock(latest_change, now) => {
+            ClockStep { back_by: lower_bound, correct_until: now }
+        }
+        (None, None) => return None,
+    };
+    let last = state.incidents.get_max().map_or(IncidentNumber::new(0), |(number, _)| *number);
+    Some(ClockCorrection { step, done: IncidentNumber::new(0), last })
+}
+
+/// Returns whether any are left for the next decision.
+fn correct_incidents(draft: &mut Draft, correction: &mut ClockCorrection) -> bool {
+    let ClockCorrection { step, done, last } = *correction;
+    let incidents = draft.state.incidents.clone();
+    let mut affected = incidents
+        .range(done..=last)
+        .map(|(_, incident)| incident)
+        .filter(|incident| incident.number > done && incident.is_open())
+        .filter(|incident| incident.updated_at > step.correct_until);
+    draft.budget.for_each(draft, &mut affected, |draft, incident| {
+        let timers = corrected_timers(&draft.state, incident, step, draft.now);
+        let number = incident.number;
+        draft.emit(Fact::TimersCorrected { number, back_by: step.back_by, timers, at: draft.now });
+        correction.done = number;
+    });
+    affected.next().is_some()
+}
+
+/// Returns whether any are left for the next decision.
+fn correct_heartbeats(draft: &mut Draft, step: ClockStep) -> bool {
+    let now = draft.now;
+    let heartbeats = draft.state.heartbeats.clone();
+    let mut affected = heartbeats
+        .values()
+        .filter_map(|heartbeat| Some((heartbeat.id, corrected_deadline(heartbeat, step, now)?)));
+    draft.budget.for_each(draft, &mut affected, |draft, (id, due_at)| {
+        draft.emit(Fact::HeartbeatPostponed { id, due_at });
+    });
+    affected.next().is_some()
+}
+
+/// Only a ping that lies in the future is known to have the wrong time. Moving other deadlines could page for every healthy job.
+fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) -> Option<Timestamp> {
+    let ping = heartbeat.beat.last.as_ref().filter(|ping| is_from_wrong_clock(ping.at, now))?;
+    let pinged_at = ping.at.minus(step.back_by).min(now);
+    let deadline = match heartbeat.max_runtime {
+        Some(runtime) if ping.kind == PingKind::Start => pinged_at.plus(runtime),
+        Some(_) | None => heartbeat.due_after(pinged_at),
+    };
+    let deadline = deadline.max(now);
+    (deadline < heartbeat.beat.due_at?).then_some(deadline)
 }
 
 /// Times that come from a calendar, such as the end of a shift or a maintenance window, do not depend on the clock.
 fn corrected_timers(
     state: &State,
     incident: &Incident,
+    step: ClockStep,
     now: Timestamp,
-    set_back_by: Duration,
 ) -> Vec<(Timer, Timestamp)> {
     let Some(service) = state.services.get(&incident.service) else { return Vec::new() };
     let delay = escalation::current_rule(state, incident).map(|rule| rule.delay.max(escalation::DELAY_MIN));
@@ -65,14 +128,17 @@ fn corrected_timers(
         (Timer::EndReportWait, report_wait_end, Some(retry::REPORT_WAIT)),
     ];
     let corrected = |(timer, due, length): (Timer, Option<Timestamp>, Option<Duration>)| {
-        let latest = now.plus(length?);
-        let due = due.filter(|due| *due > latest)?;
-        // The estimate is too large if the clock was wrong by different amounts. An early page is safe, but an early
-        // resolve is not.
-        if timer == Timer::AutoResolve {
-            return Some((timer, latest));
+        let (due, length) = due.zip(length)?;
+        if due.minus(length) <= step.correct_until {
+            return None;
         }
-        Some((timer, due.minus(set_back_by).clamp(now, latest)))
+        // A correct clock may have set the timer after all. An early page is safe, but an early resolve is not.
+        let latest = now.plus(length);
+        let corrected = match timer {
+            Timer::AutoResolve => latest,
+            _ => due.minus(step.back_by).clamp(now, latest),
+        };
+        (corrected < due).then_some((timer, corrected))
     };
     timers.into_iter().filter_map(corrected).collect()
 }
@@ -90,37 +156,4 @@ fn pause_length(incident: &Incident) -> Option<Duration> {
         LogEntryKind::Held { hold: Hold { until, .. } } => until.map(|until| until.since(entry.at)),
         _ => None,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::incidents::snapshot;
-    use crate::incidents::tests::script::run;
-
-    #[test]
-    fn timers_keep_their_remaining_time_after_the_clock_is_set_back() {
-        for (story, set_back_minutes, due_in_minutes) in [
-            ("5h trigger db", 180, 30),
-            ("5h trigger db", 10, 30),
-            ("ack-timeout 10m; 4h trigger db; 241m ann ack 1", 180, 10),
-            ("4h trigger db; 241m ann snooze 1 2h", 180, 120),
-            // A later change, also of another incident, shows how much of a timer had run.
-            ("4h trigger db; 260m trigger db", 180, 10),
-            ("4h trigger db; 265m trigger web", 180, 5),
-            ("4h trigger db; 241m ann snooze 1 2h; 331m trigger db", 180, 30),
-            // This snooze was set before the clock went wrong, and its end stays as it is.
-            ("0m trigger db; 1m ann snooze 1 8h; 4h trigger db", 180, 421),
-        ] {
-            let mut world = run(story).0;
-            world.now = world.now.minus(Duration::from_mins(set_back_minutes));
-            assert!(has_timers_to_correct(&world.state, world.now), "{story}");
-            world.decide(&[]);
-
-            let due = world.state.timers.get_min().map(|(at, ..)| *at);
-            assert_eq!(due, Some(world.now.plus(Duration::from_mins(due_in_minutes))), "{story}");
-            assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
-            assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state, "{story}");
-        }
-    }
 }

@@ -142,6 +142,8 @@ pub fn decide(state: &State, batch: &[Input], now: Timestamp) -> Decision {
 pub fn decide_within(state: &State, batch: &[Input], now: Timestamp, budget: Budget) -> Decision {
     let mut draft = Draft::new(state, now);
     draft.budget = budget;
+    // This goes first, because the timers that the inputs set need no correction.
+    clock::correct_timers(&mut draft, batch);
     for input in batch {
         match input {
             Input::Event(event) => event::decide(&mut draft, event, None),
@@ -157,6 +159,7 @@ pub fn decide_within(state: &State, batch: &[Input], now: Timestamp, budget: Bud
             Input::Poison(poison) => door::quarantine(&mut draft, poison),
             Input::StoreRecovered => heartbeat::store_recovered(&mut draft),
             Input::Restored => door::start_epoch(&mut draft),
+            Input::ClockSetBack(_) => {}
         }
     }
     draft.flush();

@@ -102,6 +102,7 @@ pub(super) fn decide(draft: &mut Draft, fact: &notify::Fact) {
         | notify::Fact::MessageDiscounted { .. }
         | notify::Fact::NotificationPlanned { .. }
         | notify::Fact::NotificationAdvanced { .. }
+        | notify::Fact::ClaimShortened { .. }
         | notify::Fact::NotificationsClaimed { .. }
         | notify::Fact::NotificationPostponed { .. }
         | notify::Fact::DeliveryFailed { .. }

@@ -11,7 +11,6 @@ use crate::incidents::state::Timer;
 pub const TIMERS_MAX: usize = 256;
 
 pub(super) fn decide(draft: &mut Draft) {
-    super::clock::correct_timers(draft);
     // A window that moves to its next occurrence may make the incidents that it held due.
     super::command::process_due_windows(draft);
     heartbeat::process_due(draft);

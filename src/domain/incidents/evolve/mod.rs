@@ -365,7 +365,10 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::AutoResolvePostponed { number, until, at } => {
             change(state, number, at, |incident| incident.auto_resolve_at = Some(until));
         }
-        Fact::TimersCorrected { number, ref timers, at } => incident::move_timers(state, number, timers, at),
+        Fact::ClockCorrectionSet(ref rest) => state.clock_correction = rest.as_deref().copied(),
+        Fact::TimersCorrected { number, ref timers, at, .. } => {
+            incident::move_timers(state, number, timers, at)
+        }
         Fact::PagingDeferred { number, purpose, at } => escalation::defer_paging(state, number, purpose, at),
         Fact::IncidentAssigned { number, by, ref users, at } => change(state, number, at, |incident| {
             incident::assign_by_hand(incident, by, users, at);

@@ -6,6 +6,7 @@ mod administrators;
 mod answers;
 mod away;
 mod both_stages;
+mod clock;
 mod combinations;
 mod commands;
 mod configuration;

@@ -6,6 +6,7 @@
 //! acknowledged in the same batch is not claimed at all.
 
 mod claims;
+mod clock;
 mod events;
 mod messages;
 mod outcomes;

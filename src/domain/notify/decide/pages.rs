@@ -56,6 +56,7 @@ impl Draft {
                 }
                 self.delivery_failed(*number, *user, receipt, contact.as_deref().filter(|_| *resend));
             }
+            Said::TimersCorrected { number, back_by, .. } => self.correct_notifications(*number, *back_by),
             Said::UserDeleted { id } => self.cancel_contacts(*id, |_| true),
             Said::ContactMethodRemoved { user, id } => self.cancel_contacts(*user, |contact| contact == *id),
             Said::EpochStarted { epoch, .. } => self.start_epoch(*epoch),
@@ -74,17 +75,6 @@ impl Draft {
             self.end_windows_from_future(paged);
             self.try_next_contact(paged.page);
             self.plan_check(paged.page);
-        }
-    }
-
-    /// Else a page would wait for as long as the clock was set back, also the one that tells of the wrong clock.
-    fn end_windows_from_future(&mut self, paged: &UserPaged) {
-        for step in &paged.steps {
-            let (channel, contact) = (step.contact.channel, step.contact.id);
-            let queue = self.state.queues.get(&(channel, contact));
-            if queue.is_some_and(|queue| queue.has_window_from_future(channel, self.now)) {
-                self.emit(Fact::WindowsEnded { channel, contact });
-            }
         }
     }
 

@@ -114,6 +114,7 @@ fn show_one(fact: &Fact) -> String {
         Fact::NotificationsClaimed { ids: of, process, .. } => {
             format!("{} claims {}", if *process == US { "us" } else { "them" }, ids(of))
         }
+        Fact::ClaimShortened { id, .. } => format!("shorten {}", ids(&[*id])),
         Fact::NotificationAdvanced { id, .. } => format!("advance {}", ids(&[*id])),
         Fact::NotificationPostponed { ids: of, due, at, .. } => {
             format!("postpone {} {}ms", ids(of), due.since(*at).as_millis())

@@ -114,7 +114,10 @@ fn notify_fact(fact: &Notify) -> String {
             format!("notification {} cancelled: {reason:?}", list(ids))
         }
         Notify::MessageNoted(note) => message_note(note),
-        Notify::NotificationAdvanced { id, .. } => format!("notification {id} is due at once"),
+        Notify::ClaimShortened { id, deadline } => {
+            format!("claim of {id} ends at {}", deadline.to_iso_millis())
+        }
+        Notify::NotificationAdvanced { id, .. } => format!("notification {id} is due earlier"),
         Notify::PageSettled { page, reached, .. } => format!("page {} settled, reached: {reached}", page.n()),
         other => shorten(&format!("{other:?}")),
     }

@@ -36,6 +36,31 @@ fn a_test_is_sent_beside_pages_and_never_again() {
 }
 
 #[test]
+fn delayed_notifications_and_claims_follow_a_clock_correction() {
+    let began = Timestamp::from_millis(1_000_000_000_000);
+    let channels = vec![(Channel::Email, 9), (Channel::Phone, 9)];
+    let room = Input::Capacity { process: US, channels, leaves: Arc::default() };
+    let page = Said::UserPaged(Box::new(paged(1, began, &[(0, Channel::Email)], &[])));
+    let delayed = Said::UserPaged(Box::new(paged(2, began, &[(300, Channel::Phone)], &[])));
+    let state =
+        step(&new_state(), &[Input::Incidents(page), Input::Incidents(delayed), room.clone()], began).state;
+
+    let back_by = Duration::from_hours(3);
+    let now = began.plus(Duration::from_secs(5)).minus(back_by);
+    let corrected = [1, 2].map(|number| {
+        let number = IncidentNumber::new(number);
+        Input::Incidents(Said::TimersCorrected { number, back_by, timers: Vec::new(), at: now })
+    });
+    let state = step(&state, &corrected, now).state;
+    let after = |seconds| {
+        show(&step(&state, std::slice::from_ref(&room), now.plus(Duration::from_secs(seconds))).facts)
+    };
+    assert_eq!(after(40), "");
+    assert_eq!(after(294), "unknown 1-0; unreached 1 unknown", "the email's sender never reported a result");
+    assert!(after(295).ends_with("us claims 2-0"), "{}", after(295));
+}
+
+#[test]
 fn a_clock_that_was_set_back_keeps_no_page_waiting() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let room =

@@ -270,6 +270,7 @@ impl World {
             | Fact::AttemptFailed { .. }
             | Fact::MessageDiscounted { .. }
             | Fact::WindowsEnded { .. }
+            | Fact::ClaimShortened { .. }
             | Fact::MessageNoted(_) => {}
         }
     }

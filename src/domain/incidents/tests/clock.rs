@@ -1,0 +1,101 @@
+//! Timers after the clock is set back.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+
+use super::script::run;
+use super::world::World;
+use crate::budget::Budget;
+use crate::clock_step::ClockStep;
+use crate::incidents::decide::{decide_within, has_timers_to_correct};
+use crate::incidents::input::Input;
+use crate::incidents::snapshot;
+
+/// Sets the clock back, and returns the input of a process that has measured it.
+fn set_back(world: &mut World, minutes: u64) -> Input {
+    let back_by = Duration::from_mins(minutes);
+    world.now = world.now.minus(back_by);
+    Input::ClockSetBack(ClockStep { back_by, correct_until: Timestamp::EPOCH })
+}
+
+/// In minutes, the earliest first.
+fn remaining(world: &World) -> Vec<u64> {
+    world.state.timers.iter().map(|(at, ..)| at.since(world.now).as_secs() / 60).collect()
+}
+
+#[test]
+fn timers_keep_their_remaining_time_after_a_measured_step() {
+    for (story, back_by) in [
+        ("4h trigger db; 260m", 180),
+        ("4h trigger db; 260m", 5),
+        ("4h trigger db; 250m trigger web; 260m", 15),
+        ("ack-timeout 10m; 4h trigger db; 241m ann ack 1; 245m", 1),
+        ("4h trigger db; 241m ann snooze 1 2h; 5h", 180),
+    ] {
+        let mut world = run(story).0;
+        let expected = remaining(&world);
+        let step = set_back(&mut world, back_by);
+        world.decide(&[step]);
+        assert_eq!(remaining(&world), expected, "{story}");
+        assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
+    }
+}
+
+#[test]
+fn a_snooze_from_before_the_clock_went_ahead_keeps_its_end() {
+    let mut world = run("0m trigger db; 1m ann snooze 1 8h; 4h trigger db; 4h trigger web; 250m").0;
+    let back_by = Duration::from_hours(3);
+    world.now = world.now.minus(back_by);
+    let correct_until = world.now.minus(Duration::from_mins(10));
+    world.decide(&[Input::ClockSetBack(ClockStep { back_by, correct_until })]);
+    assert_eq!(remaining(&world), [20, 411]);
+}
+
+#[test]
+fn a_correction_resumes_and_moves_each_timer_once() {
+    let mut world = run("4h trigger a; 241m trigger b; 242m trigger c; 243m trigger d; 250m").0;
+    let mut batch = vec![set_back(&mut world, 5)];
+    let budget = Budget { facts: 1, ..Budget::FULL };
+    for _ in 0..4 {
+        assert!(!batch.is_empty() || has_timers_to_correct(&world.state, world.now));
+        let state = decide_within(&world.state, &std::mem::take(&mut batch), world.now, budget).state;
+        world.state = snapshot::restore(snapshot::records(&state));
+    }
+    assert_eq!(remaining(&world), [20, 21, 22, 23]);
+    assert!(!has_timers_to_correct(&world.state, world.now));
+}
+
+#[test]
+fn without_a_measurement_the_latest_change_gives_the_step() {
+    for (story, back_by, due_in) in [
+        ("5h trigger db", 180, 30),
+        ("5h trigger db", 10, 30),
+        ("ack-timeout 10m; 4h trigger db; 241m ann ack 1", 180, 10),
+        ("4h trigger db; 241m ann snooze 1 2h", 180, 120),
+        // A later change, also of another incident, shows how much of a timer had run.
+        ("4h trigger db; 260m trigger db", 180, 10),
+        ("4h trigger db; 265m trigger web", 180, 5),
+        ("4h trigger db; 241m ann snooze 1 2h; 331m trigger db", 180, 30),
+        // This snooze was set before the clock went wrong, and its end stays as it is.
+        ("0m trigger db; 1m ann snooze 1 8h; 4h trigger db", 180, 421),
+    ] {
+        let mut world = run(story).0;
+        set_back(&mut world, back_by);
+        assert!(has_timers_to_correct(&world.state, world.now), "{story}");
+        world.decide(&[]);
+        assert_eq!(remaining(&world)[0], due_in, "{story}");
+        assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
+    }
+}
+
+#[test]
+fn a_heartbeat_keeps_its_deadline_unless_its_ping_may_have_the_right_time() {
+    for (back_by, due_in) in [(180, 45), (10, 55)] {
+        let mut world = run("heartbeat job 1h 5m; 4h ping job; 260m").0;
+        let step = set_back(&mut world, back_by);
+        world.decide(&[step]);
+        let (due_at, _) = world.state.heartbeat_timers.get_min().unwrap();
+        assert_eq!(due_at.since(world.now).as_secs() / 60, due_in, "{back_by} minutes");
+    }
+}

@@ -1,0 +1,67 @@
+//! Timers after a clock that was ahead is corrected, with the real binary.
+
+use std::time::Duration;
+
+use pd_kit::doubles::http;
+use pd_kit::rig::paging::user;
+use pd_kit::rig::{Rig, event};
+use serde_json::json;
+
+/// A generous limit: the machine may be busy with other tests.
+const TIMEOUT: Duration = Duration::from_secs(60);
+const AHEAD_BY: Duration = Duration::from_hours(3);
+
+#[test]
+fn delays_keep_their_remaining_time_when_the_clock_is_set_back() {
+    check_correction(|rig| rig.set_clock_back(AHEAD_BY));
+}
+
+#[test]
+fn delays_keep_their_remaining_time_when_the_clock_is_set_back_during_a_restart() {
+    check_correction(|rig| {
+        rig.term();
+        rig.set_clock_back(AHEAD_BY);
+        rig.up();
+    });
+}
+
+/// Level 1 gets a second notification after 40 minutes, and level 2 is paged after 60. The clock is corrected after 30.
+fn check_correction(correct_clock: impl FnOnce(&mut Rig)) {
+    let [first, delayed, second_level] = [(); 3].map(|()| http::Server::start());
+    let mut rig = Rig::prepare("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n");
+    rig.control_clock();
+    rig.advance_clock(AHEAD_BY);
+    rig.up();
+    user(&rig, "dana", &[("webhook", &first.url(), 0), ("webhook", &delayed.url(), 40)]);
+    user(&rig, "wei", &[("webhook", &second_level.url(), 0)]);
+    let level = |name: &str| json!({"delay": "1h", "targets": [{"user": format!("{name}@example.com")}]});
+    let key = "a".repeat(32);
+    rig.apply(&json!({
+        "escalation_policies": [{"name": "shop", "levels": [level("dana"), level("wei")]}],
+        "services": [{"name": "shop", "escalation_policy": "shop", "integrations": [{"name": "events", "key": key}]}],
+    }));
+    assert_eq!(rig.post_event(&event(&key, "trigger", "db")).status, 202);
+    rig.wait_until("level 1 is paged", TIMEOUT, || !first.requests().is_empty());
+    rig.wait_until_idle();
+    pass_minutes(&rig, 30);
+
+    correct_clock(&mut rig);
+    pass_minutes(&rig, 0);
+    pass_minutes(&rig, 8);
+    assert!(delayed.requests().is_empty(), "the second notification is early");
+    pass_minutes(&rig, 4);
+    rig.wait_until("the second notification is sent", TIMEOUT, || !delayed.requests().is_empty());
+    pass_minutes(&rig, 16);
+    assert!(second_level.requests().is_empty(), "the escalation is early");
+    pass_minutes(&rig, 4);
+    rig.wait_until("level 2 is paged", TIMEOUT, || !second_level.requests().is_empty());
+}
+
+/// Returns when both stages have seen the new time. A command makes them decide, and changes no incident.
+fn pass_minutes(rig: &Rig, minutes: u64) {
+    rig.advance_clock(Duration::from_mins(minutes));
+    let team =
+        json!({"team": {"type": "team", "name": format!("team {}", rig.list("/teams", "teams").len())}});
+    rig.rest("POST", "/teams", Some(&team));
+    rig.wait_until_idle();
+}
