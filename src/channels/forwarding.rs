@@ -273,6 +273,7 @@ impl Forwarding {
                 Ok(Done::Refused(reason.into()))
             }
             Some(Outcome::Retry { reason, after, .. }) => Err((reason.into(), after.unwrap_or_default())),
+            Some(Outcome::Deferred { reason, after }) => Err((reason.into(), after)),
             Some(Outcome::Unknown { .. }) if mutants::is(Mutant::ForwardUnknownIsSent) => Ok(Done::Sent),
             Some(Outcome::Unknown { reason }) => Err((reason.into(), Duration::ZERO)),
         }

@@ -254,6 +254,9 @@ impl Transport for Providers {
                         self.note_response(n, true);
                         return sent;
                     }
+                    Outcome::Deferred { reason, after } => {
+                        return Outcome::Deferred { reason: shown(&reason).to_string(), after };
+                    }
                     Outcome::Permanent { reason } => {
                         self.note_response(n, false);
                         return Outcome::Permanent { reason: shown(&reason).to_string() };

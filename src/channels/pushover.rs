@@ -352,7 +352,7 @@ impl Polled for Pushover {
                             self.pause.after_failure(&reason, todo).await;
                             return Poll::failed();
                         }
-                        Err(Outcome::Unknown { reason }) => {
+                        Err(Outcome::Deferred { reason, .. } | Outcome::Unknown { reason }) => {
                             self.pause.after_failure(&reason, None).await;
                             return Poll::failed();
                         }
@@ -414,7 +414,9 @@ impl Rings for Pushover {
             match self.post(&path, &[]).await {
                 // A message that is unknown, or does not ring any more, cannot be cancelled later either.
                 Outcome::Sent { .. } | Outcome::Permanent { .. } => true,
-                Outcome::Retry { reason, .. } | Outcome::Unknown { reason } => {
+                Outcome::Retry { reason, .. }
+                | Outcome::Deferred { reason, .. }
+                | Outcome::Unknown { reason } => {
                     tracing::warn!(reason, "cannot cancel repeating Pushover notifications; retrying");
                     false
                 }

@@ -103,9 +103,10 @@ impl Transport for Teams {
             {
                 // Whether it posts the card, it does not say.
                 Outcome::Sent { receipt } => Outcome::Sent { receipt: format!("{receipt} by the workflow") },
-                failure @ (Outcome::Retry { .. } | Outcome::Permanent { .. } | Outcome::Unknown { .. }) => {
-                    failure
-                }
+                failure @ (Outcome::Retry { .. }
+                | Outcome::Deferred { .. }
+                | Outcome::Permanent { .. }
+                | Outcome::Unknown { .. }) => failure,
             }
         })
     }

@@ -182,6 +182,7 @@ impl Transport for Telegram {
             };
             match self.edit(receipt, address.chat, message).await {
                 Err(Outcome::Retry { after, todo: None, .. }) => Updated::Later { after },
+                Err(Outcome::Deferred { after, .. }) => Updated::Later { after: Some(after) },
                 Err(Outcome::Unknown { .. }) => Updated::Later { after: None },
                 // Refused: it shows this already, or its user has deleted it.
                 Ok(()) | Err(Outcome::Sent { .. } | Outcome::Permanent { .. } | Outcome::Retry { .. }) => {

@@ -226,6 +226,10 @@ fn deferred_outcome(refusals: &[RelayRefusal]) -> Outcome {
     if all(RefusalCause::Message) {
         return Outcome::Permanent { reason };
     }
+    if refusals.iter().all(|refused| matches!(refused.cause, RefusalCause::Temporary | RefusalCause::Message))
+    {
+        return Outcome::Deferred { reason, after: DEFER_TIME };
+    }
     // A relay that is restarting is back in a moment.
     let after = (!all(RefusalCause::Unreachable)).then_some(DEFER_TIME);
     Outcome::Retry { after, reason, todo: refusals.iter().find_map(RelayRefusal::advice) }

@@ -252,6 +252,7 @@ mod tests {
             Outcome::Sent { .. } => ("sent", false),
             Outcome::Permanent { .. } => ("refused", false),
             Outcome::Retry { todo, .. } => ("unavailable", todo.is_some()),
+            Outcome::Deferred { .. } => ("deferred", false),
             Outcome::Unknown { .. } => ("unknown", false),
         }
     }

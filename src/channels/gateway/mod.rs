@@ -211,6 +211,9 @@ impl Gateway {
             sent @ Outcome::Sent { .. } => sent,
             Outcome::Permanent { reason } => Outcome::Permanent { reason: self.shown(&reason, to) },
             Outcome::Unknown { reason } => Outcome::Unknown { reason: self.shown(&reason, to) },
+            Outcome::Deferred { reason, after } => {
+                Outcome::Deferred { reason: self.shown(&reason, to), after }
+            }
             Outcome::Retry { reason, after, todo } => {
                 Outcome::Retry { reason: self.shown(&reason, to), after, todo }
             }

@@ -91,6 +91,7 @@ fn answers_mean() {
         let got = match outcome(&answer, Timestamp::from_millis(900_000)) {
             Outcome::Sent { receipt } => receipt,
             Outcome::Permanent { .. } => "refused".to_owned(),
+            Outcome::Deferred { .. } => "deferred".to_owned(),
             Outcome::Retry { after, todo, .. } => {
                 let quota = status == 429 && remaining == "0";
                 assert_eq!(after == Some(Duration::from_secs(100)), quota, "{status} {body}");

@@ -76,9 +76,5 @@ impl Receivers {
 }
 
 fn reason(outcome: Outcome) -> String {
-    let (Outcome::Sent { receipt: text }
-    | Outcome::Retry { reason: text, .. }
-    | Outcome::Permanent { reason: text }
-    | Outcome::Unknown { reason: text }) = outcome;
-    text.trim_start_matches("not sent: ").to_owned()
+    outcome.into_text().trim_start_matches("not sent: ").to_owned()
 }

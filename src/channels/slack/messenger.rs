@@ -42,10 +42,9 @@ impl Messenger {
     /// Returns the conversation and Slack's name for the message.
     async fn post(&self, message: &Message) -> Result<String, Outcome> {
         let now = self.clock.monotonic();
-        let wait = self.turns.take(&message.to.address, now).map_err(|after| Outcome::Retry {
+        let wait = self.turns.take(&message.to.address, now).map_err(|after| Outcome::Deferred {
             reason: "Slack allows only one message per second to each user".to_owned(),
-            after: Some(after),
-            todo: None,
+            after,
         })?;
         self.clock.sleep(wait).await;
         let conversation = self.conversation(&message.to.address).await?;
@@ -121,6 +120,7 @@ impl Transport for Messenger {
             let Err(error) = self.show("chat.update", &place, message).await else { return Updated::Finally };
             match error.into() {
                 Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
+                Outcome::Deferred { after, .. } => Updated::Later { after: Some(after) },
                 Outcome::Unknown { .. } => Updated::Later { after: None },
                 Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
                     tracing::warn!(reason, "cannot update a Slack message; it will show an outdated status");

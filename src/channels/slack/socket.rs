@@ -234,7 +234,6 @@ fn reason(error: CallError) -> String {
                 "{reason}: `app_token_file` needs an app-level token (xapp-…) with the connections:write scope"
             )
         }
-        Outcome::Retry { reason, .. } | Outcome::Permanent { reason } | Outcome::Unknown { reason } => reason,
-        Outcome::Sent { receipt } => receipt,
+        other => other.into_text(),
     }
 }

@@ -208,9 +208,7 @@ impl Polled for Telegram {
                 Err(failure) => {
                     let (reason, todo) = match failure {
                         Outcome::Retry { reason, todo, .. } => (reason, todo),
-                        Outcome::Permanent { reason }
-                        | Outcome::Unknown { reason }
-                        | Outcome::Sent { receipt: reason } => (reason, None),
+                        other => (other.into_text(), None),
                     };
                     self.pause.after_failure(&reason, todo).await;
                     return Poll::failed();

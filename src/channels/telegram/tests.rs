@@ -95,6 +95,7 @@ fn answers_mean() {
         let got = match result(&answer) {
             Ok(_) | Err(Outcome::Sent { .. }) => "sent".to_owned(),
             Err(Outcome::Permanent { .. }) => "refused".to_owned(),
+            Err(Outcome::Deferred { .. }) => "deferred".to_owned(),
             Err(Outcome::Retry { todo: Some(_), .. }) => "to change".to_owned(),
             Err(Outcome::Retry { after, .. }) => format!("after {}", after.unwrap_or_default().as_secs()),
             Err(Outcome::Unknown { .. }) => "unknown".to_owned(),

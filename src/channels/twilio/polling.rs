@@ -186,13 +186,7 @@ impl Polled for Poller {
                 // They do not wait for it.
                 Some(_) if !poll.received.is_empty() => {}
                 Some(Outcome::Retry { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
-                Some(
-                    Outcome::Permanent { reason }
-                    | Outcome::Unknown { reason }
-                    | Outcome::Sent { receipt: reason },
-                ) => {
-                    self.pause.after_failure(&reason, None).await;
-                }
+                Some(other) => self.pause.after_failure(&other.into_text(), None).await,
             }
             poll
         })

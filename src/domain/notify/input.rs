@@ -70,6 +70,8 @@ pub enum AttemptOutcome {
         /// The provider's answer.
         reason: Arc<str>,
     },
+    /// The same because of the recipient, so it does not count against the provider's health.
+    Deferred { after: Duration, reason: Arc<str> },
     /// The provider did not accept it, and never will.
     Permanent {
         /// The provider's answer.

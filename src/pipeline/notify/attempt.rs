@@ -172,6 +172,7 @@ impl From<transport::Outcome> for AttemptOutcome {
         match outcome {
             transport::Outcome::Sent { receipt } => Self::Sent { receipt: receipt.into() },
             transport::Outcome::Retry { after, reason, .. } => Self::Retry { after, reason: reason.into() },
+            transport::Outcome::Deferred { after, reason } => Self::Deferred { after, reason: reason.into() },
             transport::Outcome::Permanent { reason } => Self::Permanent { reason: reason.into() },
             transport::Outcome::Unknown { reason } => Self::Unknown { reason: reason.into() },
         }

@@ -70,7 +70,9 @@ impl Metrics {
             AttemptOutcome::Sent { .. } => &counters.sent,
             AttemptOutcome::Permanent { .. } => &counters.failed,
             AttemptOutcome::Unknown { .. } => &counters.unknown,
-            AttemptOutcome::Retry { .. } | AttemptOutcome::NotTried { .. } => &counters.postponed,
+            AttemptOutcome::Retry { .. }
+            | AttemptOutcome::Deferred { .. }
+            | AttemptOutcome::NotTried { .. } => &counters.postponed,
             AttemptOutcome::NotNeeded { .. } => &counters.cancelled,
         };
         counter.fetch_add(1, Relaxed);

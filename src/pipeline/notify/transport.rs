@@ -215,10 +215,25 @@ pub enum Outcome {
         /// What an administrator has to change, if waiting does not help.
         todo: Option<&'static str>,
     },
+    /// The provider works, but takes nothing for this recipient for now, as with greylisting or a full mailbox.
+    Deferred { reason: String, after: Duration },
     /// The provider refuses this address or this text permanently; another one would, too.
     Permanent { reason: String },
     /// Whether the provider accepted it is unknown.
     Unknown { reason: String },
+}
+
+impl Outcome {
+    /// The reason for the failure, or the receipt.
+    pub fn into_text(self) -> String {
+        match self {
+            Self::Sent { receipt } => receipt,
+            Self::Retry { reason, .. }
+            | Self::Deferred { reason, .. }
+            | Self::Permanent { reason }
+            | Self::Unknown { reason } => reason,
+        }
+    }
 }
 
 /// What a failed delivery is blamed on, whether the provider says so immediately or in a later report.

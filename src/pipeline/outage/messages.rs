@@ -91,8 +91,14 @@ impl Messenger {
         loop {
             match within(&*self.clock, PROVIDER_TIMEOUT_MAX, transport.send(&message)).await {
                 Some(Outcome::Sent { receipt }) => return NotifyOutcome::Sent { receipt: receipt.into() },
-                Some(Outcome::Retry { .. }) if attempts < ATTEMPTS => attempts += 1,
-                Some(Outcome::Retry { reason, .. } | Outcome::Permanent { reason }) => {
+                Some(Outcome::Retry { .. } | Outcome::Deferred { .. }) if attempts < ATTEMPTS => {
+                    attempts += 1
+                }
+                Some(
+                    Outcome::Retry { reason, .. }
+                    | Outcome::Deferred { reason, .. }
+                    | Outcome::Permanent { reason },
+                ) => {
                     return failed(&reason);
                 }
                 Some(Outcome::Unknown { reason }) => return unknown(&reason),

@@ -173,7 +173,9 @@ impl LocalMonitorHost {
         Some(match email.send_plain(&mail).await {
             // A message that may have been delivered is not sent again.
             Outcome::Sent { .. } | Outcome::Unknown { .. } => AlertDelivery::Delivered,
-            Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => AlertDelivery::Failed(reason),
+            Outcome::Retry { reason, .. }
+            | Outcome::Deferred { reason, .. }
+            | Outcome::Permanent { reason } => AlertDelivery::Failed(reason),
         })
     }
 

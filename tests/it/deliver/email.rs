@@ -273,9 +273,13 @@ async fn a_mail_that_is_put_off_is_not_given_up_and_rests() {
     for habit in [Restriction::Greylisting, Restriction::Relaying] {
         relay.restrict(RelayKind::Postfix, habit);
         let outcome = email.send(&fixture::message()).await;
-        let rests =
-            matches!(outcome, Outcome::Retry { after: Some(after), .. } if after >= Duration::from_secs(30));
-        assert!(rests, "{habit:?}: {outcome:?}");
+        let pause = match (habit, &outcome) {
+            // Only the second is a problem of the relay.
+            (Restriction::Greylisting, Outcome::Deferred { after, .. })
+            | (Restriction::Relaying, Outcome::Retry { after: Some(after), .. }) => *after,
+            _ => panic!("{habit:?}: {outcome:?}"),
+        };
+        assert!(pause >= Duration::from_secs(30), "{habit:?}: {outcome:?}");
         relay.accept_all();
     }
     assert!(email.relay_statuses()[0].problem.is_some());

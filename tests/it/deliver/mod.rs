@@ -40,7 +40,7 @@ fn timeout_setting(hangs: bool) -> String {
 fn outcome_text(outcome: &Outcome) -> (&'static str, String) {
     match outcome {
         Outcome::Sent { receipt } => ("sent", receipt.clone()),
-        Outcome::Retry { reason, .. } => ("retry", reason.clone()),
+        Outcome::Retry { reason, .. } | Outcome::Deferred { reason, .. } => ("retry", reason.clone()),
         Outcome::Permanent { reason } => ("permanent", reason.clone()),
         Outcome::Unknown { reason } => ("unknown", reason.clone()),
     }

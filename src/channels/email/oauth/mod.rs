@@ -13,7 +13,6 @@ use std::time::Duration;
 use pd_base::backoff::Backoff;
 use pd_base::clock::SharedClock;
 use pd_base::ids::{Ids as _, SystemIds};
-use pd_pipeline::notify::transport::Outcome;
 use reqwest::StatusCode;
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -49,7 +48,7 @@ pub struct TokenSource {
     user: String,
     client: ProviderClient,
     clock: SharedClock,
-    /// Locked during a request, so that concurrent mails share its result.
+    /// Locked during a request, so that concurrent emails share its result.
     cache: Mutex<Cache>,
 }
 
@@ -154,12 +153,7 @@ impl TokenSource {
         let fields: Vec<(&str, &str)> = form.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let requested_at = self.clock.monotonic();
         let sent = self.client.post_form(self.settings.token_url.clone(), &fields, |request| request).await;
-        let answer = sent.map_err(|outcome| match outcome {
-            Outcome::Retry { reason, .. }
-            | Outcome::Permanent { reason }
-            | Outcome::Unknown { reason }
-            | Outcome::Sent { receipt: reason } => TokenError::Unavailable(reason),
-        })?;
+        let answer = sent.map_err(|outcome| TokenError::Unavailable(outcome.into_text()))?;
         if !answer.status.is_success() {
             return Err(error_of(&answer));
         }

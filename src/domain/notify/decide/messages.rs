@@ -35,6 +35,7 @@ impl Draft {
             AttemptOutcome::NotNeeded { .. }
             | AttemptOutcome::NotTried { .. }
             | AttemptOutcome::Retry { .. }
+            | AttemptOutcome::Deferred { .. }
             | AttemptOutcome::Permanent { .. } => None,
         };
         self.note(user, ids.to_vec(), delivery.map(|delivery| SentMessage { delivery, ..message }));

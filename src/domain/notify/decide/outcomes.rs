@@ -59,13 +59,9 @@ impl Draft {
                 );
             }
             AttemptOutcome::Retry { after, reason } => {
-                let after = after.unwrap_or_default();
-                self.try_again(
-                    &ids,
-                    &RetryPlan { reason, after, chance: Some(chance), tried: true },
-                    &failed(reason),
-                );
+                self.retry_rejected(&ids, reason, after.unwrap_or_default(), chance);
             }
+            AttemptOutcome::Deferred { after, reason } => self.retry_rejected(&ids, reason, *after, chance),
             AttemptOutcome::Unknown { reason } => {
                 let urgent = ids.iter().find(|id| self.state.rank(**id) == Rank::Urgent);
                 let contact = urgent.and_then(|id| self.state.notifications.get(id));
@@ -81,6 +77,11 @@ impl Draft {
                 }
             }
         }
+    }
+
+    fn retry_rejected(&mut self, ids: &[NotificationId], reason: &Arc<str>, after: Duration, chance: u64) {
+        let plan = RetryPlan { reason, after, chance: Some(chance), tried: true };
+        self.try_again(ids, &plan, &failed(reason));
     }
 
     /// The corrected results of pages that were settled as unreached while these notifications were still being retried.

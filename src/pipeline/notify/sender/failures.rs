@@ -73,7 +73,9 @@ impl Task {
             match outcome {
                 AttemptOutcome::Sent { .. } | AttemptOutcome::Permanent { .. } => budget.succeeded(now),
                 AttemptOutcome::Retry { .. } | AttemptOutcome::Unknown { .. } => budget.failed(now),
-                AttemptOutcome::NotTried { .. } | AttemptOutcome::NotNeeded { .. } => {}
+                AttemptOutcome::Deferred { .. }
+                | AttemptOutcome::NotTried { .. }
+                | AttemptOutcome::NotNeeded { .. } => {}
             }
         }
         // A timeout while this process was suspended says nothing about the provider.
@@ -115,6 +117,7 @@ fn provider_error(outcome: &AttemptOutcome) -> Option<&Arc<str>> {
     match outcome {
         AttemptOutcome::Retry { reason, .. } | AttemptOutcome::Unknown { reason } => Some(reason),
         AttemptOutcome::Sent { .. }
+        | AttemptOutcome::Deferred { .. }
         | AttemptOutcome::Permanent { .. }
         | AttemptOutcome::NotTried { .. }
         | AttemptOutcome::NotNeeded { .. } => None,
@@ -123,7 +126,9 @@ fn provider_error(outcome: &AttemptOutcome) -> Option<&Arc<str>> {
 
 fn has_responded(channel: Channel, outcome: &AttemptOutcome) -> bool {
     match outcome {
-        AttemptOutcome::Sent { .. } | AttemptOutcome::Permanent { .. } => true,
+        AttemptOutcome::Sent { .. } | AttemptOutcome::Deferred { .. } | AttemptOutcome::Permanent { .. } => {
+            true
+        }
         // A shared provider that defers one message may accept the others.
         AttemptOutcome::Retry { after, .. } => after.is_some() && has_one_provider(channel),
         AttemptOutcome::Unknown { .. }

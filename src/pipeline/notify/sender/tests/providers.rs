@@ -144,6 +144,19 @@ async fn a_rejected_recipient_is_not_a_provider_error() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_full_mailbox_is_retried_and_is_not_a_provider_error() {
+    let full =
+        || transport::Outcome::Deferred { reason: "mailbox full".to_owned(), after: Duration::from_secs(30) };
+    let mail = fake(Channel::Email, Box::new(move |_| after(5, full())));
+    let mut bench = Bench::new(&[Arc::clone(&mail)]);
+    page_at(&mut bench, 1, Channel::Email, "ann@example.org");
+    run_for(&mut bench, Duration::from_secs(40)).await;
+    let counts = bench.counts(Channel::Email);
+    assert_eq!((counts.postponed, counts.provider_errors), (2, 0));
+    assert!(bench.facts.iter().any(|fact| matches!(fact, Fact::PageSettled { reached: false, .. })));
+}
+
+#[tokio::test(start_paused = true)]
 async fn seven_webhook_receivers_that_hang_do_not_delay_another() {
     let hangs = |message: &Message| message.to.address.contains("slow");
     let answer = move |message: &Message| after(if hangs(message) { 3_600_000 } else { 20 }, sent());
