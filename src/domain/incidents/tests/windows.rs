@@ -160,3 +160,35 @@ fn a_window_comes_again_every_week() {
     world.submit(None, Operation::DeleteWindow { id });
     assert!(world.state.windows.is_empty() && world.state.window_timers.is_empty());
 }
+
+#[test]
+fn an_edit_does_not_bring_back_a_skipped_occurrence() {
+    let daily = |minutes| {
+        let duration = Duration::from_mins(minutes);
+        Some(Some(Weekly {
+            time_zone: "UTC".into(),
+            days: (1..=7).collect(),
+            minute: 10,
+            duration,
+            until: None,
+        }))
+    };
+    let in_three_days = START.plus(Duration::from_hours(72));
+    for (start, is_ended, expected) in
+        [(None, false, "10m"), (None, true, "1450m"), (Some(in_three_days), false, "4330m")]
+    {
+        let mut world = World::new();
+        let services = Some(vec![world.service]);
+        let change = WindowChange { services, start, weekly: daily(30), ..WindowChange::default() };
+        let id = MaintenanceWindowId::from(world.create(Operation::CreateWindow(Box::new(change))));
+        world.wait_until(START.plus(Duration::from_mins(15)));
+        if is_ended {
+            world.submit(None, Operation::EndWindow { id });
+        }
+        let change = Box::new(WindowChange { weekly: daily(60), ..WindowChange::default() });
+        world.submit(None, Operation::UpdateWindow { id, change });
+        let window = &world.state.windows[&id];
+        assert_eq!(super::script::since_start(window.start), expected);
+        assert_eq!(window.end.since(window.start), Duration::from_mins(60));
+    }
+}

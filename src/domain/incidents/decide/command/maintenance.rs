@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 
 use super::check::{self, Errors, TEXT_MAX};
@@ -77,6 +78,7 @@ fn apply_change(
 ) -> Result<MaintenanceWindow, Rejection> {
     let WindowChange { description, services, condition, start, end, weekly } = change.clone();
     let timed = start.is_some() || end.is_some() || weekly.is_some();
+    let earliest = earliest_occurrence(&window, start, draft.now);
     window.description = description.unwrap_or(window.description);
     window.services = services.unwrap_or(window.services);
     window.condition = condition.unwrap_or(window.condition);
@@ -96,15 +98,33 @@ fn apply_change(
     }
     errors.into_invalid()?;
     if timed && let Some(weekly) = &window.weekly {
-        // A start in the past means from now on; a start in the future is kept.
-        let from = start.unwrap_or(window.created_at).min(draft.now.plus(LENGTH_MAX));
-        let from = if from <= draft.now { draft.now.minus(WEEKLY_DURATION_MAX) } else { from };
-        let next = weekly.next(draft.now, from);
+        let next = weekly.next(draft.now, earliest);
         (window.start, window.end) = next.ok_or_else(|| {
             check::invalid("recurrence.until is before the first occurrence: choose a later time")
         })?;
     }
     Ok(window)
+}
+
+/// The earliest start of an occurrence after a change to `old`. An edit must not bring back occurrences that were skipped on
+/// purpose, because that would suppress pages without anyone asking for it.
+fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: Timestamp) -> Timestamp {
+    if let Some(start) = start.filter(|start| *start > now) {
+        return start.min(now.plus(LENGTH_MAX));
+    }
+    let including_current = now.minus(WEEKLY_DURATION_MAX);
+    let Some(weekly) = &old.weekly else { return including_current };
+    let regular_start = |from| weekly.next(now, from).map(|(start, _)| start);
+    if regular_start(including_current).is_none_or(|regular| regular >= old.start) {
+        return including_current;
+    }
+    let is_starting_later = regular_start(now).is_some_and(|regular| regular < old.start);
+    match start {
+        None if is_starting_later => old.start,
+        Some(_) if is_starting_later => including_current,
+        // The current occurrence was ended early.
+        Some(_) | None => now,
+    }
 }
 
 fn check_services(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors) {
