@@ -86,6 +86,9 @@ pub struct Mark {
     pub order: SenderOrder,
     pub resolves: bool,
     pub accepted_at: Timestamp,
+    /// Of a trigger that continues a resolved period: the end that the resolve gave. From format 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resumed_after: Option<Timestamp>,
 }
 
 /// An event compared with the latest one of its key.
@@ -104,7 +107,7 @@ impl Mark {
     pub(crate) fn position_after(&self, latest: &Self) -> Position {
         let is_earlier = self.order.is_before(latest.order);
         match (self.resolves, latest.resolves) {
-            (true, _) if is_earlier => Position::Outdated,
+            (true, _) if is_earlier || latest.has_resumed_after(self.order) => Position::Outdated,
             (false, false) if is_earlier => Position::Overtaken,
             (false, true) if latest.order.ends(self.order) => {
                 let is_trusted = self.accepted_at.since(latest.accepted_at) <= latest.order.trusted_for();
@@ -114,6 +117,18 @@ impl Mark {
             _ if latest.order.is_before(self.order) => Position::Latest,
             _ => Position::Unknown,
         }
+    }
+
+    /// The value of [`Self::resumed_after`] if this event follows `latest`.
+    pub(crate) fn resumed_period_end(&self, latest: &Self) -> Option<Timestamp> {
+        let SenderOrder::Period { end, .. } = latest.order else { return None };
+        end.filter(|_| !self.resolves && latest.resolves && self.may_resume(latest))
+    }
+
+    /// Whether the alert has fired again since this resolve, which is therefore a duplicate.
+    fn has_resumed_after(&self, resolve: SenderOrder) -> bool {
+        let SenderOrder::Period { end: Some(end), .. } = resolve else { return false };
+        self.resumed_after.is_some_and(|resumed_after| end <= resumed_after)
     }
 
     /// Whether this trigger may continue the period that `resolve` ended. Alertmanager resolves an alert when Prometheus
@@ -169,7 +184,14 @@ mod tests {
         let integration = crate::id::ObjectId::FIRST.into();
         let mark = |n: usize, accepted_at| {
             let (dedup_key, order) = (DedupKey::new(n.to_string()), SenderOrder::Numbered(1, 1));
-            Arc::new(Mark { integration, dedup_key, order, resolves: false, accepted_at })
+            Arc::new(Mark {
+                integration,
+                dedup_key,
+                order,
+                resolves: false,
+                accepted_at,
+                resumed_after: None,
+            })
         };
         let mut marks = Marks::default();
         (0..=MARKS_MAX).for_each(|n| marks.insert(mark(n, Timestamp::EPOCH)));

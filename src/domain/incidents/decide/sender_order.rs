@@ -24,12 +24,16 @@ pub(super) fn place(draft: &mut Draft, integration: IntegrationId, event: &Event
         return Position::Unknown;
     };
     let (dedup_key, resolves) = (event.dedup_key.clone(), event.action == EventAction::Resolve);
-    let mark = Mark { integration, dedup_key, order, resolves, accepted_at: event.accepted_at };
+    let accepted_at = event.accepted_at;
+    let mut mark = Mark { integration, dedup_key, order, resolves, accepted_at, resumed_after: None };
     let latest = draft.state.order_marks.get(integration, &event.dedup_key);
     if latest.is_some_and(|latest| (latest.order, latest.resolves) == (order, resolves)) {
         return Position::Latest;
     }
     let position = latest.map_or(Position::Unknown, |latest| mark.position_after(latest));
+    if draft.state.has_format_8() {
+        mark.resumed_after = latest.and_then(|latest| mark.resumed_period_end(latest));
+    }
     match position {
         Position::Unknown | Position::Latest => draft.emit(Fact::OrderMarked(Arc::new(mark))),
         Position::Outdated if resolves && mutants::is(Mutant::OutdatedResolveApplies) => {

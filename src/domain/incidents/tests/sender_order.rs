@@ -62,6 +62,8 @@ fn late_and_repeated_events_change_nothing_and_a_doubt_pages() {
         ("+p1 -p1 1m +p1", &[false, true]),
         ("-p1..2 +p1", &[true]),
         ("+p1 -p1..2 1m +p1 -p1..3", &[false, false]),
+        ("+p1 -p1..2 1m +p1 -p1..2", &[false, true]),
+        ("+p1 -p1..2 1m +p1 +p1 -p1..2 -p1..3", &[false, false]),
         ("+n42 -n41", &[true]),
         ("+n42 +n40 -n41", &[true]),
         ("+n42 20000m -n41", &[true]),
