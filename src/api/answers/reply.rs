@@ -4,6 +4,7 @@ use futures_util::future::BoxFuture;
 use pd_channels::answers::Received;
 use pd_domain::answer::{AnswerResult, Done, Effect, Listed, Refusal, Reply};
 use pd_domain::id::UserId;
+use pd_domain::incidents::state::State;
 
 use super::intake::Handled;
 use super::polling::Wording;
@@ -37,18 +38,31 @@ impl Wording for Deps {
             };
             let (mut lines, shown) = match effect {
                 Effect::Tested => (vec![TESTED.to_owned()], None),
-                Effect::Refused(why @ Refusal::Ambiguous(open)) => (vec![nothing_done(why)], Some(open)),
+                Effect::Refused(why @ Refusal::Ambiguous(open)) => {
+                    (vec![nothing_done(why)], user.map(|user| candidates(&state, user.id, open)))
+                }
                 Effect::Refused(why) => (vec![nothing_done(why)], None),
-                Effect::Applied { incidents, done } => (Vec::from_iter(headline(done)), Some(incidents)),
+                Effect::Applied { incidents, done } => {
+                    (Vec::from_iter(headline(done)), Some(incidents.clone()))
+                }
             };
-            if let (Some(user), Some(shown)) = (user, shown) {
+            if let (Some(user), Some(shown)) = (user, &shown) {
                 lines.extend(standing::lines(self, user, shown).await);
             }
             let can_write = matches!(to, Received::Text { .. });
-            lines.extend(user.and_then(|user| waiting(self, user.id, shown, can_write)));
+            lines.extend(user.and_then(|user| waiting(self, user.id, shown.as_ref(), can_write)));
             Some(lines.join("\n"))
         })
     }
+}
+
+/// The incidents that an ambiguous reply may mean. One from an outage page is not among `notified`, because it was opened later.
+fn candidates(state: &State, user: UserId, notified: &Listed) -> Listed {
+    if notified.first.is_empty() || notified.more > 0 {
+        return notified.clone();
+    }
+    let others = state.waiting_for(user).filter(|number| !notified.first.contains(number));
+    notified.first.iter().copied().chain(others).collect()
 }
 
 /// What the lines about the incidents do not show.
@@ -113,12 +127,11 @@ pub(super) fn refusal(why: &Refusal) -> String {
         Refusal::NoRight(number) => {
             return format!("#{number} is not assigned to you, so your role cannot update it.");
         }
-        Refusal::Ambiguous(open) => match open.first.first() {
-            Some(number) => {
-                return format!("Which incident? Include its number, for example: ack #{number}");
-            }
-            None => "None of the incidents sent to you are still open.",
-        },
+        Refusal::Ambiguous(open) if open.first.is_empty() => {
+            "None of the incidents sent to you are still open."
+        }
+        // An example with a real number would suggest an incident and an action that the user may not mean.
+        Refusal::Ambiguous(_) => "Which incident? Reply again with its number: ack NUMBER or resolve NUMBER",
     };
     text.to_owned()
 }
