@@ -289,13 +289,16 @@ impl ProblemTracker {
 
     fn provider(&mut self, now: Duration, channel: Channel, taken: u64, failed: u64) -> Reading {
         let provider = self.providers.entry(channel).or_insert_with(|| Provider::new(taken, failed));
+        let has_ever_failed = failed > 0;
         let (taken, failed) = provider.recent(now, taken, failed);
         let bound = self.bounds.provider_failures;
         let bad = failed >= bound && failed > taken && provider.streak == 0;
         let name = channel.spec().label.to_lowercase();
         let summary =
             format!("{name} delivery is failing: {failed} failures and {taken} successes in 5 minutes");
-        let is_solved = failed * 2 < bound || provider.streak >= RECOVERY_SUCCESSES;
+        // Failures also become rare when retries back off, so only a success shows a recovery.
+        let is_still_failing = has_ever_failed && provider.streak == 0;
+        let is_solved = (failed * 2 < bound && !is_still_failing) || provider.streak >= RECOVERY_SUCCESSES;
         // Incidents that an earlier release opened have this key.
         let key = if channel == Channel::Email { "e-mail" } else { &name };
         (format!("pd/provider/{key}"), condition(bad.then_some(summary), is_solved))

@@ -114,6 +114,20 @@ fn a_provider_is_bad_after_failures_and_good_after_successes() {
 }
 
 #[test]
+fn a_provider_has_not_recovered_when_its_retries_only_back_off() {
+    let provider = |taken, failed| HealthSample {
+        providers: vec![(Channel::Email, taken, failed)],
+        ..HealthSample::default()
+    };
+    let mut world = World::new(1);
+    world.live(60, |_, now| provider(0, now));
+    world.live(1800, |_, now| provider(0, 60 + now / 600));
+    assert_eq!(world.story.len(), 1, "{:?}", world.story);
+    world.live(300, |_, _| provider(1, 63));
+    assert!(world.story[1].ends_with("is resolved"), "{:?}", world.story);
+}
+
+#[test]
 fn a_relay_that_takes_no_mail_is_told_until_it_does() {
     let refuses = |problem: Option<&str>| HealthSample {
         relays: vec![("smtp://mx:25".to_owned(), problem.map(str::to_owned))],
