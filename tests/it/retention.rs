@@ -126,6 +126,7 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
         sender.trigger("gone", Some(details));
     }
     sender.trigger("half", Some(&other));
+    let first_door = journal(&rig, |log| log.ends_with("/events"))["log"].clone();
     for number in 0..FILLER {
         sender.trigger(&format!("filler-{}", number % KEYS), None);
     }
@@ -133,7 +134,7 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
 
     // Truncated, and still complete.
     rig.wait_until("the door is truncated", TIMEOUT, || {
-        journal(&rig, |log| log.ends_with("/events"))["first"].as_u64() >= Some(2 * SEGMENT)
+        journal(&rig, |log| first_door == log)["first"].as_u64().is_none_or(|first| first >= 2 * SEGMENT)
     });
     assert_eq!(first_and_latest_details(&rig, "gone"), (first.clone(), latest.clone()));
     assert_eq!(first_and_latest_details(&rig, "half"), (other.clone(), latest.clone()));
@@ -163,6 +164,21 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
         "changed by the restart: {archived}"
     );
     assert_eq!(rig.term(), Some(0));
+}
+
+#[test]
+fn a_quiet_server_deletes_its_raw_events_without_a_restart() {
+    let details = details(&mut Rng::new(seed("retention")), "large");
+    let rig = Rig::start_with(SHORT_RETENTION);
+    let mut sender = Sender::new(&rig);
+    for key in ["before", "after"] {
+        sender.trigger(key, Some(&details));
+        rig.wait_until("no journal holds an event", TIMEOUT, || {
+            let is_of_events = |line: &Value| line["log"].as_str().unwrap().ends_with("/events");
+            journals(&rig).into_iter().filter(is_of_events).all(|line| line["first"] == line["next"])
+        });
+        assert_eq!(show(&rig, key)["events"][0]["event"]["payload"]["custom_details"], details);
+    }
 }
 
 /// Checks that the incident `gone` can be read as before. Returns the output of `pd show`.

@@ -1,5 +1,5 @@
-//! Truncates doors' journals, after archiving the events that the state still refers to. Closes unused doors, and drops
-//! closed ones that are read to their end.
+//! Truncates doors' journals, after archiving the events that the state still refers to. Closes unused and quiet doors, and
+//! drops closed ones that are read to their end.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -167,30 +167,49 @@ impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
         Ok(())
     }
 
-    /// Closes the doors of other processes that have written nothing for long.
-    async fn close_silent(&self, state: &State, pace: &mut Pace) -> Result<(), Error> {
-        let before = self.deps.world.clock.now().minus(self.deps.settings.silence);
+    /// Closes the doors of other processes that have written nothing for long, and those of this process that hold on to
+    /// expired entries. A writer whose door is closed opens a new one.
+    async fn close_quiet(&self, state: &State, pace: &mut Pace) -> Result<(), Error> {
+        let now = self.deps.world.clock.now();
+        let settings = &self.deps.settings;
+        let keep = Retention::new(settings, now);
         for (door, known) in &state.doors {
-            if known.process == self.deps.world.process || known.opened_at > before {
-                continue;
-            }
-            let logs = [JournalName::door_events(*door), JournalName::door_commands(*door)];
-            let mut silent = true;
-            for log in &logs {
-                silent = silent && pace.step(self.is_silent(log, before)).await?;
-            }
-            for log in logs.iter().filter(|_| silent) {
-                pace.step(async {
-                    if !self.journal().extent(log).await?.closed {
-                        tracing::info!(%log, process = %known.process, "closing an unused ingest journal");
-                        self.journal().close(log).await?;
-                    }
-                    Ok(())
-                })
-                .await?;
+            let is_own = known.process == self.deps.world.process;
+            // Opening a new door delays a request, which should not happen in the middle of a burst.
+            let silent_since = now.minus(if is_own { settings.every } else { settings.silence });
+            let events = JournalName::door_events(*door);
+            let commands = JournalName::door_commands(*door);
+            let is_wanted = !is_own
+                || pace.step(self.holds_expired_entries(&events, keep)).await?
+                || pace.step(self.holds_expired_entries(&commands, keep)).await?;
+            let is_due = is_wanted
+                && known.opened_at <= silent_since
+                && pace.step(self.is_silent(&events, silent_since)).await?
+                && pace.step(self.is_silent(&commands, silent_since)).await?;
+            if is_due {
+                pace.step(self.close(&events)).await?;
+                pace.step(self.close(&commands)).await?;
             }
         }
         Ok(())
+    }
+
+    async fn close(&self, log: &JournalName) -> Result<(), Error> {
+        if !self.journal().extent(log).await?.closed {
+            tracing::info!(%log, "closing a quiet ingest journal");
+            self.journal().close(log).await?;
+        }
+        Ok(())
+    }
+
+    /// Truncation removes only whole segments, and a quiet server takes months to fill one.
+    async fn holds_expired_entries(&self, log: &JournalName, keep: Retention) -> Result<bool, Error> {
+        let extent = self.journal().extent(log).await?;
+        if extent.first == extent.next {
+            return Ok(false);
+        }
+        let oldest = self.journal().entry(log, extent.first).await?;
+        Ok(oldest.is_some_and(|oldest| keep.has_expired(&oldest)))
     }
 
     async fn is_silent(&self, log: &JournalName, before: Timestamp) -> Result<bool, Error> {
@@ -233,7 +252,7 @@ impl<I: Stage<State = State>, N: Stage> Job for Doors<I, N> {
                 }
             }
             self.remove(&replica, removals, pace).await?;
-            self.close_silent(&replica.state, pace).await
+            self.close_quiet(&replica.state, pace).await
         })
     }
 }

@@ -149,9 +149,13 @@ async fn an_idle_installation_writes_nothing() {
     let store = MemoryStore::new();
     let mut bench = bench(&store).await;
     append_events(&mut bench, 30).await;
+    // The events expire first, and deleting them takes writes.
     for _ in 0..3 {
+        bench.clock.advance(2 * DAY);
         bench.run_jobs().await;
+        bench.consume().await;
     }
+    bench.run_jobs().await;
     let written = Arc::new(AtomicU64::new(0));
     let counter = Arc::clone(&written);
     store.set_faults(move |op: &Op| {
