@@ -72,19 +72,21 @@ fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
     })
 }
 
-/// Corrections since the latest release: abilities were denied, entries that are no notes had the type of notes, and
-/// immediate pages from before an urgency was lowered were explained by the low-urgency rules.
+/// Corrections since the latest release: abilities were denied, and entries that are no notes had the type of notes.
 fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
     match (key, &object[key]) {
         ("abilities", Value::Array(old)) => old.iter().all(|it| new[key].as_array().unwrap().contains(it)),
         ("type", old) => old == "annotate_log_entry" && object["channel"]["type"] != "note",
-        ("summary", Value::String(old)) => {
-            let cites_low_urgency_rule =
-                old.contains("after 5m") || old.contains("no current notification rule");
-            cites_low_urgency_rule && new[key].as_str().is_some_and(|new| new.ends_with("notification sent"))
-        }
         _ => false,
     }
+}
+
+/// Incident #14 was paged before its urgency was lowered, and earlier releases explained those pages by the low-urgency rules.
+fn is_corrected_explanation(response: &Value, old: &Value, new: &Value) -> bool {
+    let (Some(old), Some(new)) = (old.as_str(), new.as_str()) else { return false };
+    let summary = response["explanation"]["summary"].as_str().unwrap_or_default();
+    let cites_low_urgency_rule = old.contains("after 5m") || old.contains("no current notification rule");
+    summary.starts_with("#14 ") && cites_low_urgency_rule && new.ends_with("notification sent")
 }
 
 /// How long the server may take for background work.
@@ -363,6 +365,7 @@ fn check_responses(rig: &Rig, of: &Release) {
     for (path, old) in &answers {
         let mut found = Vec::new();
         compare("", &old["body"], &fetch(rig, of, path)["body"], &mut found);
+        found.retain(|(_, before, after)| !is_corrected_explanation(&old["body"], before, after));
         let route = route(path);
         for (place, old, new) in found {
             let is_reworded = of.format <= REWORDED_AFTER
