@@ -24,13 +24,13 @@ pub(crate) fn shift_conflict(view: &View<'_>, schedule: ScheduleId, conflict: Co
         Conflict::Gap => "nobody is on call".to_owned(),
         Conflict::TimeOff(user) => format!("{} is on call during their time off", view.name(user)),
         Conflict::TwoLevels { user, policy, other } => format!(
-            "{} is also on call for {}, and so on two levels of policy {}",
+            "{} is also on call for {}, which puts them on two levels of policy {}",
             view.name(user),
             view.name(other),
             view.name(policy)
         ),
         Conflict::OwnBackup { user, policy, level } => format!(
-            "{} is also the only person on level {level}, and so on two levels of policy {}",
+            "{} is also the only person on level {level}, which puts them on two levels of policy {}",
             view.name(user),
             view.name(policy)
         ),

@@ -41,9 +41,13 @@ impl StatusSources {
 
     pub(super) fn receiver_hints(&self, backlogs: &[ReceiverBacklog], now: Timestamp) -> Vec<String> {
         let failing = self.failing_receivers();
-        let failing = failing.iter().filter(|receiver| now.since(receiver.since) >= BACKLOG_AGE);
+        let mut failing = failing.iter().filter(|receiver| now.since(receiver.since) >= BACKLOG_AGE);
         let mut hints: Vec<_> =
-            failing.take(NAMED_MAX).map(|receiver| self.describe_failure(receiver)).collect();
+            failing.by_ref().take(NAMED_MAX).map(|receiver| self.describe_failure(receiver)).collect();
+        let more = failing.count();
+        if more > 0 {
+            hints.push(format!("more receivers are failing: {more}"));
+        }
         let slow = backlogs.iter().filter(|backlog| now.since(backlog.oldest_due) >= BACKLOG_AGE);
         for backlog in slow.take(NAMED_MAX) {
             let name = self.receiver_name(backlog.recipient, backlog.channel);

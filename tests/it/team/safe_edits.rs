@@ -37,7 +37,7 @@ fn overrides_swaps_and_the_check_warn_about_conflicts() {
     has(&office.run("pd check || true"), &[during_time_off]);
     has(
         &office.run("pd override swap backup --user bob --with cleo --dry-run 2>&1"),
-        &["is also on call for primary, and so on two levels of policy ops"],
+        &["is also on call for primary, which puts them on two levels of policy ops"],
     );
 }
 
