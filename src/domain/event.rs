@@ -9,6 +9,7 @@ use strum::VariantArray;
 use uuid::Uuid;
 
 use super::directions::Directions;
+use super::id::HeartbeatId;
 use super::service::RoutingKey;
 
 /// Where an event is stored: a door's journal, the entry, and the index in that entry.
@@ -82,8 +83,19 @@ impl Severity {
 pub struct DedupKey(Arc<str>);
 
 impl DedupKey {
+    const HEARTBEAT_PREFIX: &str = "pd/heartbeat/";
+
     pub fn new(text: impl Into<Arc<str>>) -> Self {
         Self(text.into())
+    }
+
+    /// The incident key of a heartbeat, so that at most one incident is open for it.
+    pub(crate) fn of_heartbeat(id: HeartbeatId) -> Self {
+        Self::new(format!("{}{id}", Self::HEARTBEAT_PREFIX))
+    }
+
+    pub fn is_of_heartbeat(&self) -> bool {
+        self.0.starts_with(Self::HEARTBEAT_PREFIX)
     }
 
     pub fn as_str(&self) -> &str {

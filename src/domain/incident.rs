@@ -918,7 +918,7 @@ pub enum EscalateReason {
 
 impl EscalateReason {
     /// Whether the level starts an escalation, instead of continuing one.
-    pub fn begins_anew(self) -> bool {
+    pub fn starts_escalation(self) -> bool {
         !matches!(self, Self::Timeout | Self::NobodyReached)
     }
 }

@@ -141,7 +141,9 @@ impl Incident {
                     }
                     continue;
                 }
-                LogEntryKind::Escalated { users, reason, .. } => (users.as_slice(), reason.begins_anew()),
+                LogEntryKind::Escalated { users, reason, .. } => {
+                    (users.as_slice(), reason.starts_escalation())
+                }
                 LogEntryKind::Assigned { users } => (users.as_slice(), true),
                 LogEntryKind::FallbackPaged { user } => (std::slice::from_ref(user), false),
                 _ => continue,

@@ -34,7 +34,7 @@ pub(super) fn hint(state: &State) -> Option<String> {
 /// Whether pd opened the incident about itself. A missed heartbeat has the same key prefix, but is about a user's job.
 fn is_self_monitoring(incident: &Incident) -> bool {
     let Some(key) = incident.key() else { return false };
-    key.as_str().starts_with("pd/") && !key.as_str().starts_with("pd/heartbeat/")
+    key.as_str().starts_with("pd/") && !key.is_of_heartbeat()
 }
 
 /// The first error of the latest attempt that had one. Later errors are about fallbacks, such as the last resort.
@@ -42,7 +42,7 @@ fn latest_error(incident: &Incident) -> Option<&str> {
     let mut error = None;
     for entry in incident.timeline.iter().rev() {
         match &entry.what {
-            LogEntryKind::Escalated { reason, .. } if reason.begins_anew() && error.is_some() => break,
+            LogEntryKind::Escalated { reason, .. } if reason.starts_escalation() && error.is_some() => break,
             LogEntryKind::AttemptFailed { reason, .. }
             | LogEntryKind::Notified {
                 outcome:

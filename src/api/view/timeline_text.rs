@@ -1,6 +1,7 @@
 //! The text of incidents' timelines. Log entries are typed; their sentences are written only here.
 
 use pd_domain::action::ActionKind;
+use pd_domain::event::DedupKey;
 use pd_domain::incident::{
     Agent, Alert, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
     ResolveReason, UnacknowledgeReason, UnreachedReason,
@@ -293,7 +294,7 @@ pub(crate) fn after_not_delivered(reason: &str) -> String {
 /// The server opens a heartbeat's incident in the name of its service.
 fn is_from_heartbeat(incident: &Incident, entry: &LogEntry) -> bool {
     matches!(entry.agent, Agent::Service(_))
-        && incident.incident_key.as_ref().is_some_and(|key| key.as_str().starts_with("pd/heartbeat/"))
+        && incident.incident_key.as_ref().is_some_and(DedupKey::is_of_heartbeat)
 }
 
 fn action_name(what: ActionKind) -> &'static str {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use pd_domain::channel::Channel;
-use pd_kit::doubles::every_channel::{Failure, Providers};
+use pd_kit::doubles::every_channel::{CHANNELS, Failure, Providers};
 use pd_kit::doubles::{http, twilio};
 use pd_kit::rig::paging::user;
 use pd_kit::rig::{Rig, event, poll};
@@ -27,21 +27,6 @@ const FAILURES: [(Failure, &str); 5] = [
     (Failure::ReportsUndelivered, "not registered"),
 ];
 
-/// Each channel, and how its line in `pd status` begins if the configuration names its provider.
-const CHANNELS: [(Channel, Option<&str>); 11] = [
-    (Channel::Email, Some("provider smtp://")),
-    (Channel::Sms, Some("provider twilio (sms)")),
-    (Channel::Phone, Some("provider twilio (phone)")),
-    (Channel::Gateway, Some("provider pager (gateway)")),
-    (Channel::Slack, Some("provider slack:")),
-    (Channel::Telegram, Some("provider telegram:")),
-    (Channel::Pushover, Some("provider pushover:")),
-    (Channel::Webhook, None),
-    (Channel::Ntfy, None),
-    (Channel::Teams, None),
-    (Channel::WebPush, None),
-];
-
 #[test]
 fn every_channel_escalates_during_an_outage_and_pages_after_it() {
     std::thread::scope(|scope| {
@@ -54,12 +39,25 @@ fn every_channel_escalates_during_an_outage_and_pages_after_it() {
     });
 }
 
+/// How a channel's line in `pd status` begins, if the configuration names its provider.
+fn status_line(channel: Channel) -> Option<&'static str> {
+    match channel {
+        Channel::Email => Some("provider smtp://"),
+        Channel::Sms => Some("provider twilio (sms)"),
+        Channel::Phone => Some("provider twilio (phone)"),
+        Channel::Gateway => Some("provider pager (gateway)"),
+        Channel::Slack => Some("provider slack:"),
+        Channel::Telegram => Some("provider telegram:"),
+        Channel::Pushover => Some("provider pushover:"),
+        _ => None,
+    }
+}
+
 /// One server with all channels. Each has an incident with a second level that works, and one without.
 fn run_case(failure: Failure, cause: &str, outage: Duration) {
-    let applies =
-        |(channel, _): &(Channel, _)| failure != Failure::ReportsUndelivered || channel.spec().reports;
-    let (channels, status_lines): (Vec<_>, Vec<_>) = CHANNELS.into_iter().filter(applies).unzip();
-    let status_lines: Vec<&str> = status_lines.into_iter().flatten().collect();
+    let applies = |channel: &Channel| failure != Failure::ReportsUndelivered || channel.spec().reports;
+    let channels: Vec<_> = CHANNELS.into_iter().filter(applies).collect();
+    let status_lines: Vec<_> = channels.iter().copied().filter_map(status_line).collect();
     let mut case = Case::start(failure);
     let (covered, alone) = case.open_incidents(&channels);
 

@@ -61,7 +61,8 @@ fn unreached(incident: &Incident) -> Vec<UserId> {
 fn since_start(incident: &Incident) -> impl Iterator<Item = &LogEntry> {
     let mut has_begun = false;
     incident.timeline.iter().rev().take_while(move |entry| {
-        let begins = matches!(entry.what, LogEntryKind::Escalated { reason, .. } if reason.begins_anew());
+        let begins =
+            matches!(entry.what, LogEntryKind::Escalated { reason, .. } if reason.starts_escalation());
         !std::mem::replace(&mut has_begun, begins)
     })
 }

@@ -158,13 +158,8 @@ fn process_missing(draft: &mut Draft, id: HeartbeatId, due_at: Timestamp) {
     open_incident(draft, &heartbeat, &format!("heartbeat {} is missing", heartbeat.name), details.into());
 }
 
-/// Incident key of a heartbeat, so that at most one incident is open.
-pub(super) fn incident_key(id: HeartbeatId) -> DedupKey {
-    DedupKey::new(format!("pd/heartbeat/{id}"))
-}
-
 fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details: Arc<str>) {
-    let key = incident_key(heartbeat.id);
+    let key = DedupKey::of_heartbeat(heartbeat.id);
     let Some(service) = draft.state.services.get(&heartbeat.service).cloned() else { return };
     if service.disabled || draft.state.open_keys.contains_key(&(service.id, key.clone())) {
         return;
@@ -187,7 +182,7 @@ fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details:
 }
 
 fn resolve_incident(draft: &mut Draft, heartbeat: &Heartbeat) {
-    let open = draft.state.open_keys.get(&(heartbeat.service, incident_key(heartbeat.id))).copied();
+    let open = draft.state.open_keys.get(&(heartbeat.service, DedupKey::of_heartbeat(heartbeat.id))).copied();
     if let Some(number) = open {
         draft.flush_repeats(number);
         event::resolve(draft, number, Agent::Service(heartbeat.service), ResolveReason::HeartbeatReturned);

@@ -80,10 +80,7 @@ pub(super) fn find_snoozed(
     let within = service.reopen_within?;
     let has_flapped = |alert: &Alert| {
         let is_recent = alert.resolved_at.is_some_and(|at| draft.now.since(at) <= within);
-        is_recent
-            && alert.moved.is_none()
-            && alert.integration == integration
-            && alert.dedup_key == *dedup_key
+        is_recent && has_key(alert, integration, dedup_key)
     };
     let bound = |number| (service.id, IncidentNumber::new(number));
     let newest = draft.state.snoozed_groups.range(bound(0)..=bound(u64::MAX)).rev().take(SNOOZED_SEARCHED);
@@ -144,14 +141,16 @@ fn find_reopenable(
     let Status::Resolved { at, .. } = incident.status else { return None };
     // A merge may have moved the alert to another service's incident, which is not reopened.
     let recent = incident.service == service.id && draft.now.since(at) <= within;
-    let is_it = |alert: &Alert| {
-        alert.moved.is_none() && alert.integration == integration && alert.dedup_key == *dedup_key
-    };
-    let alert = incident.alerts.iter().rposition(is_it)?;
+    let alert = incident.alerts.iter().rposition(|alert| has_key(alert, integration, dedup_key))?;
     // Another incident with the same incident key may have been opened since.
     let taken = incident
         .incident_key
         .as_ref()
         .is_some_and(|key| draft.state.open_keys.contains_key(&(service.id, key.clone())));
     (recent && !taken).then_some((incident.number, u32::try_from(alert).ok()?))
+}
+
+/// The copy that a merge leaves behind does not count.
+fn has_key(alert: &Alert, integration: IntegrationId, dedup_key: &DedupKey) -> bool {
+    alert.moved.is_none() && alert.integration == integration && alert.dedup_key == *dedup_key
 }

@@ -129,8 +129,8 @@ fn paged_levels(
 
 /// Resets the escalation if it was started from outside the policy.
 fn advance(escalation: &mut Escalation, level: u8, round: u8, reason: EscalateReason) {
-    let anew = escalation.by_hand || reason.begins_anew();
-    if anew {
+    let is_new = escalation.by_hand || reason.starts_escalation();
+    if is_new {
         escalation.reached = false;
         escalation.by_hand = false;
         escalation.attempts = 0;
@@ -140,7 +140,7 @@ fn advance(escalation: &mut Escalation, level: u8, round: u8, reason: EscalateRe
         }
         escalation.before_resolve = None;
     }
-    if anew || round != escalation.round {
+    if is_new || round != escalation.round {
         escalation.waited = false;
         escalation.fallback = false;
     } else if reason == EscalateReason::Timeout {

@@ -70,7 +70,7 @@ fn repeat_entry(entry: &mut LogEntry, of: u32) -> Option<(&mut u64, &mut Timesta
 
 /// Leaves out the entries of the latest retry, so that an outage of hours shows only its first and its current attempt.
 pub(super) fn omit_last_retry(incident: &mut Incident) {
-    let is_start = |entry: &LogEntry| matches!(entry.what, LogEntryKind::Escalated { reason, .. } if reason.begins_anew());
+    let is_start = |entry: &LogEntry| matches!(entry.what, LogEntryKind::Escalated { reason, .. } if reason.starts_escalation());
     let timeline = &mut incident.timeline;
     let Some(start) = timeline.iter().rposition(is_start) else { return };
     if !matches!(timeline[start].what, LogEntryKind::Escalated { reason: EscalateReason::Retry, .. }) {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::command::{CommandOutput, Rejection};
+use crate::event::DedupKey;
 use crate::heartbeat::{Health, Heartbeat, HeartbeatChange, HeartbeatState, NewHeartbeat};
 use crate::id::HeartbeatId;
 use crate::incident::{Agent, ResolveReason};
@@ -126,7 +127,7 @@ pub(super) fn delete(draft: &mut Draft, by: Agent, id: HeartbeatId) -> Result<Co
 }
 
 fn resolve_incident(draft: &mut Draft, by: Agent, heartbeat: &Heartbeat) {
-    let open = draft.state.open_keys.get(&(heartbeat.service, beats::incident_key(heartbeat.id))).copied();
+    let open = draft.state.open_keys.get(&(heartbeat.service, DedupKey::of_heartbeat(heartbeat.id))).copied();
     if let Some(number) = open {
         event::resolve(draft, number, by, ResolveReason::Requested);
     }

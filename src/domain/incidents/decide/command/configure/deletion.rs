@@ -6,11 +6,11 @@ use super::super::check::{self, Errors};
 use super::super::{heartbeat, integration, maintenance, object, policy, schedule, service, team, user};
 use crate::command::{CommandOutput, Rejection};
 use crate::desired::Deletion;
+use crate::event::DedupKey;
 use crate::heartbeat::Heartbeat;
 use crate::id::{HeartbeatId, MaintenanceWindowId, ScheduleId, ServiceId, TeamId};
 use crate::incident::Agent;
 use crate::incidents::decide::draft::Draft;
-use crate::incidents::decide::heartbeat as beats;
 use crate::incidents::state::OpenCount;
 use crate::maintenance::MaintenanceWindow;
 use crate::policy::{EscalationRule, Target};
@@ -78,7 +78,7 @@ fn check_no_override(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
 
 fn check_no_heartbeat_incident(draft: &Draft, id: HeartbeatId) -> Result<(), Rejection> {
     let known = check::find::<Heartbeat>(draft, id)?;
-    let open = draft.state.open_keys.get(&(known.service, beats::incident_key(id)));
+    let open = draft.state.open_keys.get(&(known.service, DedupKey::of_heartbeat(id)));
     unless(open.is_none(), || format!("heartbeat `{}` has an open incident: resolve it first", known.name))
 }
 
