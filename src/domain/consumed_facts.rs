@@ -95,6 +95,7 @@ impl incidents::fact::FactName {
             | Self::FallbackPaged
             | Self::PagingDeferred
             | Self::ClockCorrectionSet
+            | Self::UptimeCorrected
             | Self::RetryScheduled
             | Self::RetriesAdvanced
             | Self::ReportWaitSet

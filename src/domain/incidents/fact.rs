@@ -527,7 +527,7 @@ pub enum Fact {
         wait: Option<Box<ReportWait>>,
         at: Timestamp,
     },
-    /// The auto-resolve timeout starts over, because the incident has reached nobody. From format 8.
+    /// The auto-resolve timeout starts over, because the incident has reached nobody or the timer was late. From format 8.
     AutoResolvePostponed {
         number: IncidentNumber,
         until: Timestamp,
@@ -538,6 +538,10 @@ pub enum Fact {
         number: IncidentNumber,
         purpose: Purpose,
         at: Timestamp,
+    },
+    /// The clock was set back, so the latest start or recovery lay in the future. It counts as this time. From format 8.
+    UptimeCorrected {
+        since: Timestamp,
     },
     /// What remains to be corrected after the clock was set back. From format 8.
     ClockCorrectionSet(Option<Box<ClockCorrection>>),

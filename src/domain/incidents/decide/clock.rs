@@ -31,6 +31,9 @@ pub fn has_timers_to_correct(state: &State, now: Timestamp) -> bool {
 
 pub(super) fn correct_timers(draft: &mut Draft, batch: &[Input]) {
     let Some(mut correction) = due_correction(&draft.state, batch, draft.now) else { return };
+    if draft.state.up_since > draft.now {
+        draft.emit(Fact::UptimeCorrected { since: draft.now });
+    }
     let has_more_heartbeats = correct_heartbeats(draft, correction.step);
     let has_more_incidents = correct_incidents(draft, &mut correction);
     let rest = (has_more_heartbeats || has_more_incidents).then_some(correction);
@@ -47,7 +50,7 @@ fn due_correction(state: &State, batch: &[Input], now: Timestamp) -> Option<Cloc
         Input::ClockSetBack(step) => Some(*step),
         _ => None,
     });
-    let latest_change = state.timed.get_max().map_or(now, |(at, _)| *at);
+    let latest_change = state.timed.get_max().map_or(now, |(at, _)| *at).max(state.up_since);
     let lower_bound = latest_change.since(now);
     let step = match (steps.reduce(ClockStep::followed_by), state.clock_correction) {
         (None, Some(unfinished)) => return Some(unfinished),
@@ -95,16 +98,23 @@ fn correct_heartbeats(draft: &mut Draft, step: ClockStep) -> bool {
     affected.next().is_some()
 }
 
-/// Only a ping that lies in the future is known to have the wrong time. Moving other deadlines could page for every healthy job.
+/// Moves only a deadline that is certainly wrong. Moving them all could page for every healthy job.
 fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) -> Option<Timestamp> {
-    let ping = heartbeat.beat.last.as_ref().filter(|ping| is_from_wrong_clock(ping.at, now))?;
-    let pinged_at = ping.at.minus(step.back_by).min(now);
-    let deadline = match heartbeat.max_runtime {
-        Some(runtime) if ping.kind == PingKind::Start => pinged_at.plus(runtime),
+    let due_at = heartbeat.beat.due_at?;
+    let last_ping = heartbeat.beat.last.as_ref();
+    let deadline_after = |pinged_at: Timestamp| match heartbeat.max_runtime {
+        Some(runtime) if last_ping.is_some_and(|ping| ping.kind == PingKind::Start) => {
+            pinged_at.plus(runtime)
+        }
         Some(_) | None => heartbeat.due_after(pinged_at),
     };
-    let deadline = deadline.max(now);
-    (deadline < heartbeat.beat.due_at?).then_some(deadline)
+    if let Some(ping) = last_ping.filter(|ping| is_from_wrong_clock(ping.at, now)) {
+        let deadline = deadline_after(ping.at.minus(step.back_by).min(now)).max(now);
+        return (deadline < due_at).then_some(deadline);
+    }
+    // When the clock jumped ahead, that looked like an outage, and the deadline was extended to after it.
+    let latest = deadline_after(now);
+    is_from_wrong_clock(due_at, latest).then_some(latest)
 }
 
 /// Times that come from a calendar, such as the end of a shift or a maintenance window, do not depend on the clock.

@@ -128,7 +128,9 @@ fn extension(state: &State, heartbeat: &Heartbeat, due_at: Timestamp, now: Times
         let due_at = heartbeat.due_after(state.up_since);
         return (due_at > now).then_some(Fact::HeartbeatPostponed { id, due_at });
     }
-    let outages = state.ledger.lapses.iter().filter(|lapse| lapse.kind.is_outage());
+    // An outage that ends in the future was a jump of the clock.
+    let is_real = |lapse: &&Lapse| !super::clock::is_from_wrong_clock(lapse.span.end, now);
+    let outages = state.ledger.lapses.iter().filter(|lapse| lapse.kind.is_outage()).filter(is_real);
     let due_at = outages.filter_map(|outage| heartbeat.deadline_after_outage(due_at, outage.span)).max()?;
     (due_at > now).then_some(Fact::HeartbeatExtended { id, due_at })
 }

@@ -1,5 +1,7 @@
 //! Processes the timers that are due.
 
+use std::time::Duration;
+
 use super::draft::Draft;
 use super::{acknowledgement, escalation, event, handover, heartbeat, hold, page, retry, urgency};
 use crate::id::IncidentNumber;
@@ -9,6 +11,9 @@ use crate::incidents::state::Timer;
 
 /// Maximum number of incidents' timers per decision. Their pages are planned later, and are not part of their budget.
 pub const TIMERS_MAX: usize = 256;
+
+/// A timer that fires this late was not running, or the clock has jumped.
+const LATE_AFTER: Duration = Duration::from_secs(60);
 
 pub(super) fn decide(draft: &mut Draft) {
     // A window that moves to its next occurrence may make the incidents that it held due.
@@ -47,8 +52,11 @@ fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let service = draft.state.services.get(&incident.service);
     // Without a timeout, the timer dates from when the incident was suppressed, or the setting was removed since.
     let timeout = service.and_then(|service| service.auto_resolve_timeout).unwrap_or(hold::SUPPRESSED_FOR);
-    let counted_from =
-        if incident.has_reached_nobody() { Some(draft.now) } else { incident.last_retried_at() };
+    // After downtime or a jump of the clock, the escalation has not had its time, and resolving would cancel its pages.
+    let is_late = incident.hold.is_none()
+        && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
+    let starts_over = is_late || incident.has_reached_nobody();
+    let counted_from = if starts_over { Some(draft.now) } else { incident.last_retried_at() };
     let until = counted_from.map(|from| from.plus(timeout)).filter(|until| *until > draft.now);
     if let Some(until) = until.filter(|_| draft.state.has_format_8()) {
         draft.emit(Fact::AutoResolvePostponed { number, until, at: draft.now });

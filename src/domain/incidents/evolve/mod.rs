@@ -236,6 +236,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             monitoring::change_beat(state, id, |beat| (beat.due_at, beat.is_extended) = (Some(due_at), true));
         }
         Fact::LapseDetected(ref lapse) => state.ledger.add_lapse(lapse),
+        Fact::UptimeCorrected { since } => state.up_since = since,
         Fact::OutageNoticed { until } => state.up_since = state.up_since.max(until),
 
         Fact::IncidentOpened(ref opened) => incident::open(state, opened),

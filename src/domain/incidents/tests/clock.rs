@@ -99,3 +99,34 @@ fn a_heartbeat_keeps_its_deadline_unless_its_ping_may_have_the_right_time() {
         assert_eq!(due_at.since(world.now).as_secs() / 60, due_in, "{back_by} minutes");
     }
 }
+
+/// Sets the clock three hours ahead, and corrects it after one decision.
+fn jump_ahead_and_back(world: &mut World, is_measured: bool) {
+    let (back_by, correct_until) = (Duration::from_hours(3), world.now);
+    world.now = world.now.plus(back_by);
+    world.decide(&[]);
+    world.now = correct_until;
+    let step = is_measured.then_some(Input::ClockSetBack(ClockStep { back_by, correct_until }));
+    world.decide(step.as_slice());
+}
+
+#[test]
+fn a_dead_job_pages_after_the_clock_has_jumped_ahead_and_back() {
+    for is_measured in [true, false] {
+        let mut world = run("heartbeat job 10m 1m; 0m ping job; 1m").0;
+        jump_ahead_and_back(&mut world, is_measured);
+        world.wait_until(world.now.plus(Duration::from_secs(11 * 60 + 30)));
+        assert_eq!(world.state.incidents.len(), 1, "measured: {is_measured}");
+    }
+}
+
+#[test]
+fn a_jump_ahead_resolves_no_incident() {
+    let mut world = run("auto-resolve 1h; 0m trigger db; 1m").0;
+    jump_ahead_and_back(&mut world, true);
+    let is_open = |world: &World| world.state.incidents.values().all(|incident| incident.is_open());
+    world.wait_until(world.now.plus(Duration::from_mins(59)));
+    assert!(is_open(&world));
+    world.wait_until(world.now.plus(Duration::from_mins(2)));
+    assert!(!is_open(&world));
+}

@@ -251,7 +251,8 @@ fn what_is_long_overdue_is_done_once() {
     assert_eq!(paged(&world.decide(&[])), 1);
     assert_eq!(world.state.next_due(), Some(world.now.plus(Duration::from_secs(300))));
     world.now = world.now.plus(Duration::from_secs(4 * 3600));
-    assert_eq!(paged(&world.decide(&[])), 0, "it has resolved itself meanwhile");
+    assert_eq!(paged(&world.decide(&[])), 1, "the overdue auto-resolve timeout starts over");
+    world.wait_until(world.now.plus(Duration::from_hours(5)));
     assert_eq!(world.state.next_due(), None);
 }
 
