@@ -281,9 +281,23 @@ async fn change_window(
     let id = lookup::id(&client, Kind::Window, command.object()).await?;
     let exit = command.run(session).await?;
     if let Ok(window) = client.one(&endpoints::GET_WINDOW.call_at(&id)).await {
+        if window.recurrence.is_some() {
+            note_occurrence(session, &window);
+        }
         still_paging::after_window(session, &client, &window).await;
     }
     Ok(exit)
+}
+
+/// The changed fields of a weekly window do not show whether it holds alerts now.
+fn note_occurrence(session: &mut Session, window: &MaintenanceWindow) {
+    let Ok(clock) = ZoneArgs::default().clock(session.now()) else { return };
+    let Some((start, end)) = Timestamp::parse(&window.start_time).zip(Timestamp::parse(&window.end_time))
+    else {
+        return;
+    };
+    let which = if window.status == "future" { "next" } else { "current" };
+    session.out.note(&format!("the {which} occurrence is {}", clock.format_span(start, end)));
 }
 
 async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {

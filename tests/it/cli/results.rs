@@ -142,7 +142,7 @@ fn every_option_of_maintenance_set_takes_effect_or_is_rejected() {
             &["repeats weekly", "`pd maintenance end`", "`pd maintenance edit`"],
         );
     }
-    office.run("pd maintenance set patch --zone Asia/Tokyo");
+    has(&office.run("pd maintenance set patch --zone Asia/Tokyo 2>&1"), &[" occurrence is "]);
     has(&office.run("pd maintenance show patch --jq .recurrence.time_zone"), &["Asia/Tokyo"]);
 
     office.run("pd maintenance create move --service shop --for 1h");

@@ -192,3 +192,38 @@ fn an_edit_does_not_bring_back_a_skipped_occurrence() {
         assert_eq!(window.end.since(window.start), Duration::from_mins(60));
     }
 }
+
+/// A window from this minute of every day, for half an hour.
+fn daily_from(minute: u16) -> WindowChange {
+    let duration = Duration::from_mins(30);
+    let weekly = Weekly { time_zone: "UTC".into(), days: (1..=7).collect(), minute, duration, until: None };
+    WindowChange { weekly: Some(Some(weekly)), ..WindowChange::default() }
+}
+
+fn world_in_daily_window() -> (World, MaintenanceWindowId) {
+    let mut world = World::new();
+    let change = WindowChange { services: Some(vec![world.service]), ..daily_from(10) };
+    let id = MaintenanceWindowId::from(world.create(Operation::CreateWindow(Box::new(change))));
+    world.wait_until(START.plus(Duration::from_mins(15)));
+    (world, id)
+}
+
+#[test]
+fn undoing_an_edit_does_not_restart_an_ended_occurrence() {
+    let (mut world, id) = world_in_daily_window();
+    world.submit(None, Operation::EndWindow { id });
+    for minute in [70, 10] {
+        world.submit(None, Operation::UpdateWindow { id, change: Box::new(daily_from(minute)) });
+    }
+    assert_eq!(super::script::since_start(world.state.windows[&id].start), "1450m");
+}
+
+#[test]
+fn a_new_end_applies_to_the_current_occurrence_only() {
+    let (mut world, id) = world_in_daily_window();
+    let change = WindowChange { end: Some(START.plus(Duration::from_mins(20))), ..WindowChange::default() };
+    world.submit(None, Operation::UpdateWindow { id, change: Box::new(change) });
+    world.wait_until(START.plus(Duration::from_mins(21)));
+    let window = &world.state.windows[&id];
+    assert_eq!([window.start, window.end].map(super::script::since_start), ["1450m", "1480m"]);
+}

@@ -84,6 +84,7 @@ fn apply_change(
     window.condition = condition.unwrap_or(window.condition);
     window.start = start.unwrap_or(window.start);
     window.end = end.unwrap_or(window.end);
+    let keeps_recurrence = weekly.as_ref().is_none_or(|weekly| *weekly == window.weekly);
     window.weekly = weekly.unwrap_or(window.weekly);
     let mut errors = Errors::default();
     errors.text("description", &window.description, TEXT_MAX);
@@ -102,6 +103,11 @@ fn apply_change(
         (window.start, window.end) = next.ok_or_else(|| {
             check::invalid("recurrence.until is before the first occurrence: choose a later time")
         })?;
+        // Clients send back the times that they once read, so only an end within this occurrence is meant for it.
+        let is_within = |end: &Timestamp| {
+            *end > window.start.max(draft.now) && end.since(window.start) <= WEEKLY_DURATION_MAX
+        };
+        window.end = end.filter(|end| keeps_recurrence && is_within(end)).unwrap_or(window.end);
     }
     Ok(window)
 }
@@ -112,18 +118,13 @@ fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: T
     if let Some(start) = start.filter(|start| *start > now) {
         return start.min(now.plus(LENGTH_MAX));
     }
-    let including_current = now.minus(WEEKLY_DURATION_MAX);
-    let Some(weekly) = &old.weekly else { return including_current };
-    let regular_start = |from| weekly.next(now, from).map(|(start, _)| start);
-    if regular_start(including_current).is_none_or(|regular| regular >= old.start) {
-        return including_current;
-    }
-    let is_starting_later = regular_start(now).is_some_and(|regular| regular < old.start);
-    match start {
-        None if is_starting_later => old.start,
-        Some(_) if is_starting_later => including_current,
-        // The current occurrence was ended early.
-        Some(_) | None => now,
+    match &old.weekly {
+        Some(weekly) if !old.is_running(now) => {
+            let starts_later = weekly.next(now, now).is_some_and(|(regular, _)| regular < old.start);
+            if starts_later && start.is_none() { old.start } else { now }
+        }
+        // This includes an occurrence that has already begun.
+        Some(_) | None => now.minus(WEEKLY_DURATION_MAX),
     }
 }
 
@@ -173,8 +174,13 @@ fn check_weekly(weekly: &Weekly, errors: &mut Errors) {
 pub(super) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandOutput, Rejection> {
     let old = check::find::<MaintenanceWindow>(draft, id)?;
     if !old.is_running(draft.now) {
-        let when =
-            if old.start > draft.now { "has not started: delete it instead" } else { "has already ended" };
+        let when = if old.weekly.is_some() {
+            "is not in progress; deleting it would cancel all its future occurrences"
+        } else if old.start > draft.now {
+            "has not started: delete it instead"
+        } else {
+            "has already ended"
+        };
         return Err(check::invalid(format!("the maintenance window {when}")));
     }
     let mut new = (*old).clone();
