@@ -112,8 +112,18 @@ fn classify_deferral(phase: Phase, code: u16, status: Option<(u16, u16)>, words:
     if !is_throttled && let Some(remedy) = remedy_by_text(words) {
         return RefusalCause::Configuration(remedy);
     }
-    let is_about_relay = is_throttled || code == 421 || matches!(status, Some((3 | 4, _)));
-    if phase == Phase::Rcpt && !is_about_relay { RefusalCause::Temporary } else { RefusalCause::Unavailable }
+    // Without a status code, 451 is a local error of the relay (RFC 5321).
+    let is_about_relay = is_throttled
+        || code == 421
+        || (code == 451 && status.is_none())
+        || matches!(status, Some((3 | 4, _)));
+    // A server that delivers the email itself finds the mailbox full only when it has the text.
+    let is_mailbox_full = phase > Phase::Rcpt && status == Some((2, 2));
+    if !is_about_relay && (phase == Phase::Rcpt || is_mailbox_full) {
+        RefusalCause::Temporary
+    } else {
+        RefusalCause::Unavailable
+    }
 }
 
 /// Replies of large providers whose status codes mean something else elsewhere.
