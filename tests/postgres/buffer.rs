@@ -170,7 +170,7 @@ fn bare_sms_replies_to_an_outage_page_leave_an_earlier_incident_alone() {
 
     database.up();
     setup.rig.wait_until("both replies get a question", TIMEOUT, || count_texts("Which incident?") >= 2);
-    assert_eq!(count_texts("ack NUMBER or resolve NUMBER"), 2, "the question suggests no incident");
+    assert_eq!(count_texts("ack #N, resolve #N"), 2, "the question suggests no incident");
     has(&setup.run("pd show 1 --jq .status"), &["triggered"]);
 }
 

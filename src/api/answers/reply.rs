@@ -131,7 +131,9 @@ pub(super) fn refusal(why: &Refusal) -> String {
             "None of the incidents sent to you are still open."
         }
         // An example with a real number would suggest an incident and an action that the user may not mean.
-        Refusal::Ambiguous(_) => "Which incident? Reply again with its number: ack NUMBER or resolve NUMBER",
+        Refusal::Ambiguous(_) => {
+            "Which incident? Reply again with its number, as in: ack #N, resolve #N or snooze #N"
+        }
     };
     text.to_owned()
 }

@@ -290,9 +290,13 @@ impl<'a> Context<'a> {
             }
             return self.nothing_left(&sent);
         };
-        if self.could_mean_outage_page(sent[at].message)
-            || (*choice == Choice::Resolve && self.could_mean_another(&sent, at))
-        {
+        let is_unclear = match choice {
+            Choice::Resolve => self.could_mean_another(&sent, at),
+            // The writer may not know that the latest page is over, and would silence or escalate an earlier one.
+            Choice::Snooze(_) | Choice::Escalate => skips_later_page(&sent, at),
+            _ => false,
+        };
+        if is_unclear || self.could_mean_outage_page(sent[at].message) {
             return Err(self.ambiguous(&sent));
         }
         Ok(sent[at].meant())
@@ -373,4 +377,10 @@ fn named_incidents(sent: &[Sent<'_>], named: &BTreeSet<IncidentNumber>) -> Resul
         .map(|it| it.user);
     let user = user.filter(|user| named.iter().all(|number| was_asked(*user, number)));
     Ok(Meant { user: user.ok_or(Refusal::NothingSent)?, incidents: named.iter().copied().collect() })
+}
+
+/// Whether a page about other incidents was accepted after the one at this index.
+fn skips_later_page(sent: &[Sent<'_>], at: usize) -> bool {
+    let is_other = |number: &IncidentNumber| !sent[at].message.asks().contains(number);
+    sent[..at].iter().any(|later| later.message.is_accepted() && later.message.asks().iter().any(is_other))
 }

@@ -393,6 +393,16 @@ fn a_plain_resolve_is_no_guess() {
 }
 
 #[test]
+fn a_plain_snooze_or_escalation_does_not_fall_back_to_an_earlier_page() {
+    check(&[
+        ("page a; page b; over b; ann: snooze 8h", "which? [#1] = tr"),
+        ("page a; page b; over b; ann: 8", "which? [#1] = tr"),
+        ("page a; page b; over b; ann: snooze #1 8h", "[Snoozed] [#1] = ar"),
+        ("page a; page b; ann: snooze 8h", "[Snoozed] [#2] = ta"),
+    ]);
+}
+
+#[test]
 fn a_message_that_was_claimed_can_be_answered() {
     check(&[
         ("killed; trigger a; wait 5; ann: 4", "[Acknowledged] [#1] = a"),
