@@ -83,6 +83,9 @@ pub(super) fn classify(phase: Phase, reply: &Reply) -> RefusalCause {
     }
     let known = by_provider_words(&words)
         .map(RefusalCause::Configuration)
+        // A full mailbox after the text is the recipient's, unless Exchange Online reports the sender's with 554.
+        .or((phase > Phase::Rcpt && reply.code == 552 && status == Some((2, 2)))
+            .then_some(RefusalCause::Message))
         .or_else(|| by_status(phase, status?))
         .or_else(|| by_code(phase, reply.code, &words))
         .or_else(|| by_words(&words));

@@ -203,6 +203,16 @@ impl ProblemTracker {
         self.next_event_at.get(key).is_none_or(|at| now >= *at)
     }
 
+    /// A trigger from before the clock was set back lies in the future. This process's own latest event counts instead.
+    fn trigger_age(&self, key: &str, triggered_at: Timestamp, now: Duration, wall: Timestamp) -> Duration {
+        if triggered_at.since(wall) <= self.bounds.resolve_after {
+            return wall.since(triggered_at);
+        }
+        let sent_at =
+            self.next_event_at.get(key).map_or(Duration::ZERO, |next| next.saturating_sub(self.lease()));
+        now.saturating_sub(sent_at)
+    }
+
     fn decide(
         &mut self,
         now: Duration,
@@ -210,10 +220,10 @@ impl ProblemTracker {
         (key, condition): &Reading,
         open: &dyn Fn(&str) -> Option<Timestamp>,
     ) -> Option<Action> {
-        let last = open(key);
+        let age = open(key).map(|triggered_at| self.trigger_age(key, triggered_at, now, wall));
         if let Condition::Problem(severity, summary) = condition {
             let since = *self.problem_since.entry(key.clone()).or_insert(now);
-            let kept_alive = last.is_some_and(|at| wall.since(at) < self.lease());
+            let kept_alive = age.is_some_and(|age| age < self.lease());
             let delay = if key == REPLIES_KEY { REPLIES_REPORT_DELAY } else { REPORT_DELAY };
             let sustained = now.saturating_sub(since) >= delay;
             let say = sustained && !kept_alive && self.due(key, now);
@@ -224,7 +234,7 @@ impl ProblemTracker {
             });
         }
         self.problem_since.remove(key);
-        let run_out = last.is_some_and(|at| wall.since(at) >= self.bounds.resolve_after);
+        let run_out = age.is_some_and(|age| age >= self.bounds.resolve_after);
         (*condition == Condition::Good && run_out && self.due(key, now))
             .then(|| Action::Resolve { key: key.clone() })
     }
@@ -289,16 +299,14 @@ impl ProblemTracker {
 
     fn provider(&mut self, now: Duration, channel: Channel, taken: u64, failed: u64) -> Reading {
         let provider = self.providers.entry(channel).or_insert_with(|| Provider::new(taken, failed));
-        let has_ever_failed = failed > 0;
         let (taken, failed) = provider.recent(now, taken, failed);
         let bound = self.bounds.provider_failures;
         let bad = failed >= bound && failed > taken && provider.streak == 0;
         let name = channel.spec().label.to_lowercase();
         let summary =
             format!("{name} delivery is failing: {failed} failures and {taken} successes in 5 minutes");
-        // Failures also become rare when retries back off, so only a success shows a recovery.
-        let is_still_failing = has_ever_failed && provider.streak == 0;
-        let is_solved = (failed * 2 < bound && !is_still_failing) || provider.streak >= RECOVERY_SUCCESSES;
+        // Failures also become rare when retries back off or the server restarts, so only a success shows a recovery.
+        let is_solved = (failed * 2 < bound && provider.streak > 0) || provider.streak >= RECOVERY_SUCCESSES;
         // Incidents that an earlier release opened have this key.
         let key = if channel == Channel::Email { "e-mail" } else { &name };
         (format!("pd/provider/{key}"), condition(bad.then_some(summary), is_solved))

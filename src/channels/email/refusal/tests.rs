@@ -123,6 +123,7 @@ fn refusals_are_read_for_whose_fault_they_are() {
         (Phase::End, "554 Message rejected: Email address is not verified.", Configuration(Sender)),
         (Phase::Data, "550 5.4.5 Daily user sending limit exceeded.", Configuration(Account)),
         (Phase::Rcpt, "550 5.4.5", Configuration(Account)),
+        (Phase::End, "552 5.2.2 Mailbox full", Message),
         (Phase::End, "554 5.2.2 mailbox full; STOREDRV.Submission.Exception", Configuration(Account)),
         (Phase::Mail, "550 5.1.1 User unknown", Configuration(Sender)),
         // Passwords are turned off.

@@ -112,7 +112,9 @@ fn record_stall(draft: &mut Draft, span: Span) {
     draft.emit(Fact::OutageNoticed { until: span.end });
     // With more due heartbeats than fit into one decision, each decision sees the same stall.
     let is_recorded = draft.state.ledger.lapses.back().is_some_and(|latest| {
-        latest.kind == LapseKind::Stalled && span.end.since(latest.span.end) < OUTAGE_AFTER
+        // It may lie in the future, if the clock was set back since.
+        let distance = span.end.since(latest.span.end).max(latest.span.end.since(span.end));
+        latest.kind == LapseKind::Stalled && distance < OUTAGE_AFTER
     });
     if draft.state.has_format_7() && !is_recorded {
         let lapse = Lapse { span, node: "".into(), kind: LapseKind::Stalled };

@@ -130,3 +130,12 @@ fn a_jump_ahead_resolves_no_incident() {
     world.wait_until(world.now.plus(Duration::from_mins(2)));
     assert!(!is_open(&world));
 }
+
+#[test]
+fn a_second_jump_ahead_gives_heartbeats_more_time_like_the_first() {
+    let mut world = run("heartbeat job 1m 5s; 0m ping job").0;
+    jump_ahead_and_back(&mut world, true);
+    world.now = world.now.plus(Duration::from_mins(10));
+    world.decide(&[]);
+    assert!(world.state.incidents.is_empty());
+}

@@ -220,10 +220,19 @@ fn undoing_an_edit_does_not_restart_an_ended_occurrence() {
 
 #[test]
 fn a_new_end_applies_to_the_current_occurrence_only() {
-    let (mut world, id) = world_in_daily_window();
-    let change = WindowChange { end: Some(START.plus(Duration::from_mins(20))), ..WindowChange::default() };
-    world.submit(None, Operation::UpdateWindow { id, change: Box::new(change) });
-    world.wait_until(START.plus(Duration::from_mins(21)));
-    let window = &world.state.windows[&id];
-    assert_eq!([window.start, window.end].map(super::script::since_start), ["1450m", "1480m"]);
+    for end_minute in [20, 15, 14] {
+        let (mut world, id) = world_in_daily_window();
+        let end = Some(START.plus(Duration::from_mins(end_minute)));
+        // The second edit keeps the end that the first has set.
+        for change in [WindowChange { end, ..WindowChange::default() }, daily_from(10)] {
+            world.submit(None, Operation::UpdateWindow { id, change: Box::new(change) });
+        }
+        world.wait_until(START.plus(Duration::from_mins(21)));
+        let window = &world.state.windows[&id];
+        assert_eq!(
+            [window.start, window.end].map(super::script::since_start),
+            ["1450m", "1480m"],
+            "{end_minute}"
+        );
+    }
 }

@@ -69,6 +69,17 @@ fn late_work_opens_one_incident_and_resolves_it() {
 }
 
 #[test]
+fn an_incident_from_a_clock_that_was_ahead_resolves_with_its_problem() {
+    let mut world = World::new(1);
+    world.live(100, |_, _| behind(60));
+    for triggered_at in world.open.values_mut() {
+        *triggered_at = triggered_at.plus(Duration::from_hours(3));
+    }
+    world.live(100, |_, _| behind(0));
+    assert_eq!(world.story, ["6: pd/late/incidents opens", "186: pd/late/incidents is resolved"]);
+}
+
+#[test]
 fn around_the_bound_it_does_not_flap() {
     let mut world = World::new(3);
     world.live(1000, |n, now| behind(if (now / 10 + n as u64).is_multiple_of(2) { 61 } else { 59 }));
@@ -123,7 +134,10 @@ fn a_provider_has_not_recovered_when_its_retries_only_back_off() {
     world.live(60, |_, now| provider(0, now));
     world.live(1800, |_, now| provider(0, 60 + now / 600));
     assert_eq!(world.story.len(), 1, "{:?}", world.story);
-    world.live(300, |_, _| provider(1, 63));
+    world.processes = World::new(1).processes;
+    world.live(300, |_, _| provider(0, 0));
+    assert_eq!(world.story.len(), 1, "after a restart: {:?}", world.story);
+    world.live(300, |_, _| provider(1, 0));
     assert!(world.story[1].ends_with("is resolved"), "{:?}", world.story);
 }
 

@@ -50,7 +50,7 @@ pub(super) fn create(
         "end_time cannot be empty: specify an end time, or set `recurrence`".to_owned()
     });
     errors.into_invalid()?;
-    let window = apply_change(draft, bare, change)?;
+    let window = apply_change(draft, &bare, change)?;
     draft.emit(Fact::WindowSet { window: Box::new(window), at: now });
     Ok(CommandOutput::Object(object))
 }
@@ -64,7 +64,7 @@ pub(super) fn update(
     if old.is_past(draft.now) {
         return Err(check::invalid("the maintenance window has ended: create a new one"));
     }
-    let new = apply_change(draft, (*old).clone(), change)?;
+    let new = apply_change(draft, &old, change)?;
     if new != *old {
         draft.emit(Fact::WindowSet { window: Box::new(new), at: draft.now });
     }
@@ -73,18 +73,17 @@ pub(super) fn update(
 
 fn apply_change(
     draft: &Draft,
-    mut window: MaintenanceWindow,
+    old: &MaintenanceWindow,
     change: &WindowChange,
 ) -> Result<MaintenanceWindow, Rejection> {
     let WindowChange { description, services, condition, start, end, weekly } = change.clone();
     let timed = start.is_some() || end.is_some() || weekly.is_some();
-    let earliest = earliest_occurrence(&window, start, draft.now);
+    let mut window = old.clone();
     window.description = description.unwrap_or(window.description);
     window.services = services.unwrap_or(window.services);
     window.condition = condition.unwrap_or(window.condition);
     window.start = start.unwrap_or(window.start);
     window.end = end.unwrap_or(window.end);
-    let keeps_recurrence = weekly.as_ref().is_none_or(|weekly| *weekly == window.weekly);
     window.weekly = weekly.unwrap_or(window.weekly);
     let mut errors = Errors::default();
     errors.text("description", &window.description, TEXT_MAX);
@@ -99,15 +98,11 @@ fn apply_change(
     }
     errors.into_invalid()?;
     if timed && let Some(weekly) = &window.weekly {
-        let next = weekly.next(draft.now, earliest);
+        let next = weekly.next(draft.now, earliest_occurrence(old, start, draft.now));
         (window.start, window.end) = next.ok_or_else(|| {
             check::invalid("recurrence.until is before the first occurrence: choose a later time")
         })?;
-        // Clients send back the times that they once read, so only an end within this occurrence is meant for it.
-        let is_within = |end: &Timestamp| {
-            *end > window.start.max(draft.now) && end.since(window.start) <= WEEKLY_DURATION_MAX
-        };
-        window.end = end.filter(|end| keeps_recurrence && is_within(end)).unwrap_or(window.end);
+        window.end = occurrence_end(old, &window, end, draft.now);
     }
     Ok(window)
 }
@@ -126,6 +121,22 @@ fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: T
         // This includes an occurrence that has already begun.
         Some(_) | None => now.minus(WEEKLY_DURATION_MAX),
     }
+}
+
+/// The end of the occurrence in `new`, which has its regular times. A requested end that has passed ends it now.
+fn occurrence_end(
+    old: &MaintenanceWindow,
+    new: &MaintenanceWindow,
+    requested: Option<Timestamp>,
+    now: Timestamp,
+) -> Timestamp {
+    let duration = |window: &MaintenanceWindow| window.weekly.as_ref().map(|weekly| weekly.duration);
+    if new.start != old.start || duration(new) != duration(old) {
+        return new.end;
+    }
+    // Clients send back the times that they once read, so only an end within this occurrence is meant for it.
+    let is_within = |end: &Timestamp| *end > new.start && end.since(new.start) <= WEEKLY_DURATION_MAX;
+    requested.filter(is_within).map_or(old.end, |end| end.max(now))
 }
 
 fn check_services(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors) {
