@@ -75,17 +75,27 @@ impl Draft {
         leaves: &BTreeSet<NotificationId>,
     ) -> Vec<Vec<NotificationId>> {
         let Some(queue) = self.state.queues.get(&(channel, next.contact)) else { return Vec::new() };
-        let alone = queue.of(next.rank).alone.get_min().copied();
-        if let Some((_, id)) = alone.filter(|(due, id)| *due <= self.now && !leaves.contains(id)) {
-            return vec![vec![id]];
+        let of_rank = queue.of(next.rank);
+        let mut messages = Vec::new();
+        let alone = of_rank.alone.get_min().filter(|(due, id)| *due <= self.now && !leaves.contains(id));
+        if let Some(&(alone_due, id)) = alone {
+            messages.push(vec![id]);
+            // It starts a window, which must not hold back older notifications that have just waited for one.
+            let is_released = of_rank.window_end.is_none_or(|end| end <= self.now);
+            let has_older = of_rank.waiting.get_min().is_some_and(|(due, _)| *due < alone_due);
+            if !(channel.spec().bundles && is_released && has_older) {
+                return messages;
+            }
         }
         let due = |rank| due(queue.of(rank), self.now, leaves);
         if !channel.spec().bundles {
             return due(next.rank).take(1).map(|id| vec![id]).collect();
         }
         let all = due(Rank::Urgent).chain(due(Rank::Ordinary));
+        let room = room.saturating_sub(messages.len());
         let all: Vec<_> = all.take(room.saturating_mul(self.budget.bundle_max)).collect();
-        all.chunks(self.budget.bundle_max).map(<[_]>::to_vec).collect()
+        messages.extend(all.chunks(self.budget.bundle_max).map(<[_]>::to_vec));
+        messages
     }
 }
 

@@ -36,6 +36,22 @@ fn a_test_is_sent_beside_pages_and_never_again() {
 }
 
 #[test]
+fn a_first_page_does_not_make_a_bundle_wait_for_a_second_window() {
+    let began = Timestamp::from_millis(1_000_000_000_000);
+    let room = Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], leaves: Arc::default() };
+    let mut state = new_state();
+    let mut claims = Vec::new();
+    for (n, of_service, seconds) in [(1, 1, 0), (2, 1, 5), (3, 2, 30)] {
+        let now = began.plus(Duration::from_secs(seconds));
+        let paged = UserPaged { source: service(of_service), ..paged(n, now, &[(0, Channel::Email)], &[]) };
+        let decision = step(&state, &[Input::Incidents(Said::UserPaged(Box::new(paged))), room.clone()], now);
+        claims.push(show(&decision.facts));
+        state = decision.state;
+    }
+    assert_eq!(claims, ["page 1; us claims 1-0", "page 2", "page 3; us claims 3-0; us claims 2-0"]);
+}
+
+#[test]
 fn delayed_notifications_and_claims_follow_a_clock_correction() {
     let began = Timestamp::from_millis(1_000_000_000_000);
     let channels = vec![(Channel::Email, 9), (Channel::Phone, 9)];
