@@ -169,19 +169,18 @@ impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
 
     /// Closes the doors of other processes that have written nothing for long, and those of this process that hold on to
     /// expired entries. A writer whose door is closed opens a new one.
-    async fn close_quiet(&self, state: &State, pace: &mut Pace) -> Result<(), Error> {
+    async fn close_quiet(&self, replica: &Replica<I>, pace: &mut Pace) -> Result<(), Error> {
         let now = self.deps.world.clock.now();
         let settings = &self.deps.settings;
         let keep = Retention::new(settings, now);
-        for (door, known) in &state.doors {
+        for (door, known) in &replica.state.doors {
             let is_own = known.process == self.deps.world.process;
             // Opening a new door delays a request, which should not happen in the middle of a burst.
             let silent_since = now.minus(if is_own { settings.every } else { settings.silence });
             let events = JournalName::door_events(*door);
             let commands = JournalName::door_commands(*door);
-            let is_wanted = !is_own
-                || pace.step(self.holds_expired_entries(&events, keep)).await?
-                || pace.step(self.holds_expired_entries(&commands, keep)).await?;
+            let is_wanted =
+                !is_own || pace.step(self.should_replace(replica, &events, &commands, keep)).await?;
             let is_due = is_wanted
                 && known.opened_at <= silent_since
                 && pace.step(self.is_silent(&events, silent_since)).await?
@@ -200,6 +199,23 @@ impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
             self.journal().close(log).await?;
         }
         Ok(())
+    }
+
+    /// Whether a door of this process should make way for a new one.
+    async fn should_replace(
+        &self,
+        replica: &Replica<I>,
+        events: &JournalName,
+        commands: &JournalName,
+        keep: Retention,
+    ) -> Result<bool, Error> {
+        // A door is also silent while it rejects events because of its backlog, which admission control counts per door.
+        let consumed = replica.cursors.get(events).map_or(Seq::FIRST, |cursor| cursor.next);
+        if consumed < self.journal().extent(events).await?.next {
+            return Ok(false);
+        }
+        Ok(self.holds_expired_entries(events, keep).await?
+            || self.holds_expired_entries(commands, keep).await?)
     }
 
     /// Truncation removes only whole segments, and a quiet server takes months to fill one.
@@ -252,7 +268,7 @@ impl<I: Stage<State = State>, N: Stage> Job for Doors<I, N> {
                 }
             }
             self.remove(&replica, removals, pace).await?;
-            self.close_quiet(&replica.state, pace).await
+            self.close_quiet(&replica, pace).await
         })
     }
 }
