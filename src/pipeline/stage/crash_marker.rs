@@ -22,7 +22,8 @@ pub enum Suspects {
     None,
     /// Some of many inputs: decide one by one up to these positions.
     Batch(Vec<InputPosition>),
-    /// This input, which was decided alone because it was suspected already.
+    /// This input, on which two processes in a row have died while deciding it alone. Once is not enough: a kill that
+    /// has nothing to do with any input is likely to hit one of a long row of suspects.
     Single(InputPosition),
 }
 
@@ -50,14 +51,19 @@ impl CrashMarker for NoCrashMarker {
 pub struct FileCrashMarker {
     file: File,
     found: Suspects,
+    /// The input that the previous process was deciding alone when it died.
+    died_on: Option<InputPosition>,
 }
 
 /// Enough for a hundred sources. A longer marker keeps what fits; its inputs are decided one by one all the same.
 const MARKER_BYTES: usize = 16 * 1024;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct MarkerContent {
     alone: bool,
+    /// The previous process has died on the same single input.
+    #[serde(default)]
+    again: bool,
     places: Vec<(JournalName, Seq, u32)>,
 }
 
@@ -68,19 +74,20 @@ impl FileCrashMarker {
         let mut bytes = vec![0; MARKER_BYTES];
         let read = file.read_at(&mut bytes, 0)?;
         let line = bytes[..read].split(|byte| *byte == b'\n').next().unwrap_or_default();
-        let found = serde_json::from_slice::<MarkerContent>(line).map_or(Suspects::None, |written| {
-            let mut places: Vec<_> = written
-                .places
-                .into_iter()
-                .map(|(log, seq, index)| InputPosition { journal: log, seq, index })
-                .collect();
-            match places.len() {
-                0 => Suspects::None,
-                1 if written.alone => Suspects::Single(places.remove(0)),
-                _ => Suspects::Batch(places),
-            }
-        });
-        let mark = Self { file, found };
+        let written: MarkerContent = serde_json::from_slice(line).unwrap_or_default();
+        let places = written.places.into_iter();
+        let places: Vec<_> =
+            places.map(|(journal, seq, index)| InputPosition { journal, seq, index }).collect();
+        let died_on = match &places[..] {
+            [place] if written.alone => Some(place.clone()),
+            _ => None,
+        };
+        let found = match &died_on {
+            Some(place) if written.again => Suspects::Single(place.clone()),
+            _ if places.is_empty() => Suspects::None,
+            _ => Suspects::Batch(places),
+        };
+        let mark = Self { file, found, died_on };
         mark.write(b"\n");
         Ok(mark)
     }
@@ -95,9 +102,10 @@ impl FileCrashMarker {
 
 impl CrashMarker for FileCrashMarker {
     fn begin(&mut self, places: &[InputPosition], alone: bool) {
+        let again = alone && places == self.died_on.as_slice();
         let mut places: Vec<_> = places.iter().map(|p| (p.journal.clone(), p.seq, p.index)).collect();
         loop {
-            let written = MarkerContent { alone, places };
+            let written = MarkerContent { alone, again, places };
             let mut line = serde_json::to_vec(&written).expect("names and numbers");
             line.push(b'\n');
             if line.len() <= MARKER_BYTES {
@@ -148,8 +156,16 @@ mod tests {
         mark.begin(&[place(1)], true);
 
         let mut mark = FileCrashMarker::open(&path).unwrap();
-        assert_eq!(mark.suspects(), Suspects::Single(place(1)));
-        mark.begin(&[place(1)], true);
+        assert_eq!(mark.suspects(), Suspects::Batch(vec![place(1)]), "a kill may hit any suspect");
+        mark.begin(&[place(2)], true);
+
+        let mut mark = FileCrashMarker::open(&path).unwrap();
+        assert_eq!(mark.suspects(), Suspects::Batch(vec![place(2)]), "the kill has hit another input");
+        mark.begin(&[place(2)], true);
+
+        let mut mark = FileCrashMarker::open(&path).unwrap();
+        assert_eq!(mark.suspects(), Suspects::Single(place(2)));
+        mark.begin(&[place(2)], true);
         mark.end();
         assert_eq!(FileCrashMarker::open(&path).unwrap().suspects(), Suspects::None);
     }

@@ -34,7 +34,6 @@ impl PoisonTracker {
         let (careful, condemned) = match suspects {
             Suspects::None => (Vec::new(), None),
             Suspects::Batch(places) => (places, None),
-            // It was alone because it was suspected already: this was the second crash.
             Suspects::Single(place) => (vec![place.clone()], Some((place, PoisonAction::Quarantine))),
         };
         Self { suspects: careful, quarantined: condemned }
