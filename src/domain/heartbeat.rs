@@ -88,6 +88,14 @@ impl Heartbeat {
         expected.plus(self.grace).plus(self.check_offset())
     }
 
+    /// When the next ping is overdue after one of this kind.
+    pub(crate) fn due_after_ping(&self, kind: PingKind, at: Timestamp) -> Timestamp {
+        match (kind, self.max_runtime) {
+            (PingKind::Start, Some(runtime)) => at.plus(runtime),
+            _ => self.due_after(at),
+        }
+    }
+
     /// The extended deadline, if the ping that was due at `due_at` may have been lost in this outage.
     pub(crate) fn deadline_after_outage(&self, due_at: Timestamp, outage: Span) -> Option<Timestamp> {
         if outage.start > due_at || outage.end <= self.earliest_expected(due_at) {

@@ -212,8 +212,7 @@ fn print_ended_occurrence(
 ) -> anyhow::Result<Exit> {
     let now = session.now();
     let line = || {
-        let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
-        let next = clock.format_span(time(&window.start_time), time(&window.end_time));
+        let next = occurrence(clock, window, now);
         let id = escape(&window.head.id);
         format!(
             "ended the current occurrence of {id}, for {}; the next one is {next}",
@@ -292,12 +291,14 @@ async fn change_window(
 /// The changed fields of a weekly window do not show whether it holds alerts now.
 fn note_occurrence(session: &mut Session, window: &MaintenanceWindow) {
     let Ok(clock) = ZoneArgs::default().clock(session.now()) else { return };
-    let Some((start, end)) = Timestamp::parse(&window.start_time).zip(Timestamp::parse(&window.end_time))
-    else {
-        return;
-    };
     let which = if window.status == "future" { "next" } else { "current" };
-    session.out.note(&format!("the {which} occurrence is {}", clock.format_span(start, end)));
+    session.out.note(&format!("the {which} occurrence is {}", occurrence(&clock, window, session.now())));
+}
+
+/// The start and end of a weekly window's current or next occurrence.
+fn occurrence(clock: &WallClock, window: &MaintenanceWindow, now: Timestamp) -> String {
+    let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
+    clock.format_span(time(&window.start_time), time(&window.end_time))
 }
 
 async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {

@@ -303,8 +303,9 @@ impl ProblemTracker {
         let bound = self.bounds.provider_failures;
         let bad = failed >= bound && failed > taken && provider.streak == 0;
         let name = channel.spec().label.to_lowercase();
+        let attempts = failed + taken;
         let summary =
-            format!("{name} delivery is failing: {failed} failures and {taken} successes in 5 minutes");
+            format!("{name} delivery is failing: {failed} of {attempts} attempts failed in 5 minutes");
         // Failures also become rare when retries back off or the server restarts, so only a success shows a recovery.
         let is_solved = (failed * 2 < bound && provider.streak > 0) || provider.streak >= RECOVERY_SUCCESSES;
         // Incidents that an earlier release opened have this key.

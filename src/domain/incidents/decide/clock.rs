@@ -102,12 +102,8 @@ fn correct_heartbeats(draft: &mut Draft, step: ClockStep) -> bool {
 fn corrected_deadline(heartbeat: &Heartbeat, step: ClockStep, now: Timestamp) -> Option<Timestamp> {
     let due_at = heartbeat.beat.due_at?;
     let last_ping = heartbeat.beat.last.as_ref();
-    let deadline_after = |pinged_at: Timestamp| match heartbeat.max_runtime {
-        Some(runtime) if last_ping.is_some_and(|ping| ping.kind == PingKind::Start) => {
-            pinged_at.plus(runtime)
-        }
-        Some(_) | None => heartbeat.due_after(pinged_at),
-    };
+    let last_kind = last_ping.map_or(PingKind::Success, |ping| ping.kind);
+    let deadline_after = |pinged_at| heartbeat.due_after_ping(last_kind, pinged_at);
     if let Some(ping) = last_ping.filter(|ping| is_from_wrong_clock(ping.at, now)) {
         let deadline = deadline_after(ping.at.minus(step.back_by).min(now)).max(now);
         return (deadline < due_at).then_some(deadline);

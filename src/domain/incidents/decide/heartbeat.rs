@@ -42,7 +42,7 @@ pub(super) fn ping(draft: &mut Draft, ping: &Ping) {
         return;
     }
     // After a delayed ping the next one may be overdue already: it is due now, which is no sign of an outage.
-    let due_at = due_at(&heartbeat, ping).map(|due| due.max(draft.now)).filter(|_| !heartbeat.paused);
+    let due_at = (!heartbeat.paused).then(|| due_at(&heartbeat, ping).max(draft.now));
     let last = LastPing { at: ping.at, kind: ping.kind, address: ping.address, detail: ping.detail.clone() };
     draft.emit(Fact::HeartbeatPinged { id: heartbeat.id, ping: Box::new(last), due_at });
     if ping.kind.is_failure() {
@@ -58,13 +58,10 @@ pub(super) fn ping(draft: &mut Draft, ping: &Ping) {
 }
 
 /// A start only sets the deadline for the end, if there is a maximum runtime.
-fn due_at(heartbeat: &Heartbeat, ping: &Ping) -> Option<Timestamp> {
-    match ping.kind {
-        PingKind::Start => match heartbeat.max_runtime {
-            Some(runtime) => Some(ping.at.plus(runtime)),
-            None => heartbeat.beat.due_at.or(Some(heartbeat.due_after(ping.at))),
-        },
-        PingKind::Success | PingKind::Fail | PingKind::Exit(_) => Some(heartbeat.due_after(ping.at)),
+fn due_at(heartbeat: &Heartbeat, ping: &Ping) -> Timestamp {
+    match heartbeat.beat.due_at {
+        Some(due_at) if ping.kind == PingKind::Start && heartbeat.max_runtime.is_none() => due_at,
+        _ => heartbeat.due_after_ping(ping.kind, ping.at),
     }
 }
 

@@ -86,6 +86,7 @@ fn without_a_measurement_the_latest_change_gives_the_step() {
         world.decide(&[]);
         assert_eq!(remaining(&world)[0], due_in, "{story}");
         assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
+        assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state, "{story}");
     }
 }
 
