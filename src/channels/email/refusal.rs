@@ -83,10 +83,7 @@ pub(super) fn classify(phase: Phase, reply: &Reply) -> RefusalCause {
     }
     let known = by_provider_words(&words)
         .map(RefusalCause::Configuration)
-        // A full mailbox after the text is the recipient's, unless Exchange Online reports the sender's with 554.
-        .or((phase > Phase::Rcpt && reply.code == 552 && status == Some((2, 2)))
-            .then_some(RefusalCause::Message))
-        .or_else(|| by_status(phase, status?))
+        .or_else(|| by_status(phase, reply.code, status?))
         .or_else(|| by_code(phase, reply.code, &words))
         .or_else(|| by_words(&words));
     // Until a recipient is named, a rejection cannot be about one.
@@ -105,9 +102,23 @@ pub(super) fn classify(phase: Phase, reply: &Reply) -> RefusalCause {
     })
 }
 
+/// How greylisters describe themselves. Some only say "try again later", as a relay does whose filter is down. Those count
+/// against the relay, so that another one is tried.
+const GREYLISTING: &[&str] = &[
+    "greylisted",
+    "greylisting",
+    "graylisted",
+    "graylisting",
+    // greylistd
+    "not yet authorized to deliver",
+    // Mimecast
+    "internal resource temporarily unavailable",
+    "internal resources are temporarily unavailable",
+];
+
 /// The cause of a 4xx reply.
 fn classify_deferral(phase: Phase, code: u16, status: Option<(u16, u16)>, words: &str) -> RefusalCause {
-    if mentions(words, &["greylisted", "greylisting", "graylisted", "graylisting"]) {
+    if mentions(words, GREYLISTING) {
         return RefusalCause::Temporary;
     }
     // Rate limits name themselves; other "temporary" errors may last until somebody changes something.
@@ -150,8 +161,8 @@ fn enhanced(reply: &Reply) -> Option<(u16, u16)> {
     }
 }
 
-/// The cause by an enhanced status code alone. Some codes (x.1.0, x.7.0, x.7.1) are used for anything.
-fn by_status(phase: Phase, status: (u16, u16)) -> Option<RefusalCause> {
+/// The cause by an enhanced status code. Some codes (x.1.0, x.7.0, x.7.1) are used for anything.
+fn by_status(phase: Phase, code: u16, status: (u16, u16)) -> Option<RefusalCause> {
     let ours = |remedy| Some(RefusalCause::Configuration(remedy));
     match status {
         // Addresses: 1.7 and 1.8 are about the sender's.
@@ -161,6 +172,8 @@ fn by_status(phase: Phase, status: (u16, u16)) -> Option<RefusalCause> {
         (2, 252) => ours(Remedy::Sender),
         (2, 3) | (3, 4) | (6, _) => Some(RefusalCause::Message),
         (2, _) if phase == Phase::Rcpt => Some(RefusalCause::Recipient),
+        // The recipient's mailbox is full. Exchange Online reports the sender's with 554.
+        (2, 2) if phase > Phase::Rcpt && code == 552 => Some(RefusalCause::Message),
         // In other phases, the mailbox is the sender's. 4.5 is Gmail's daily limit.
         (2, _) | (4, 5) => ours(Remedy::Account),
         (3, 2 | 3 | 5) => ours(Remedy::Settings),

@@ -149,6 +149,13 @@ fn refusals_are_read_for_whose_fault_they_are() {
         (Phase::Rcpt, "451 4.7.1 Greylisting in action, please come back later", Temporary),
         (Phase::Rcpt, "450 4.7.1 Client host rejected: greylisted", Temporary),
         (Phase::Rcpt, "450", Temporary),
+        (
+            Phase::Rcpt,
+            "451 192.0.2.1 is not yet authorized to deliver mail from <a@b.c> to <d@e.f>.",
+            Temporary,
+        ),
+        (Phase::Rcpt, "451 Internal resource temporarily unavailable", Temporary),
+        (Phase::Data, "451 4.7.1 Service unavailable - try again later", Unavailable),
         (Phase::Rcpt, "451 Temporary local problem - please try later", Unavailable),
         (Phase::End, "452 4.2.2 Mailbox full", Temporary),
         (Phase::Mail, "452 4.2.2 Mailbox full", Unavailable),
