@@ -157,8 +157,9 @@ impl OverloadChecks {
     ) -> Option<String> {
         let still =
             self.work.get("notify").is_some_and(|work| now.saturating_sub(work.progress_at) >= STALLED_AFTER);
-        let line =
-            self.backlogs.entry(log.clone()).or_insert(JournalBacklog { progress_at: now, stalled: false });
+        // A new journal has made no progress since its first event was written.
+        let unread = JournalBacklog { progress_at: now.saturating_sub(waited), stalled: false };
+        let line = self.backlogs.entry(log.clone()).or_insert(unread);
         let stood = now.saturating_sub(line.progress_at).min(waited) >= STALLED_AFTER;
         line.stalled |= still || stood;
         let late = waited > EVENT_WAIT_MAX && !line.stalled;
