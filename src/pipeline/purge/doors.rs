@@ -167,15 +167,16 @@ impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
         Ok(())
     }
 
-    /// Closes the doors that have been silent for long; those of this process only if they hold on to expired entries. A
-    /// writer whose door is closed opens a new one, which is slow on a struggling store, so a door in use is left alone.
+    /// Closes the doors of other processes that have written nothing for long, and those of this process that hold on to
+    /// expired entries. A writer whose door is closed opens a new one.
     async fn close_quiet(&self, replica: &Replica<I>, pace: &mut Pace) -> Result<(), Error> {
         let now = self.deps.world.clock.now();
         let settings = &self.deps.settings;
         let keep = Retention::new(settings, now);
-        let silent_since = now.minus(settings.silence);
         for (door, known) in &replica.state.doors {
             let is_own = known.process == self.deps.world.process;
+            // Opening a new door delays a request, which should not happen in the middle of a burst.
+            let silent_since = now.minus(if is_own { settings.every } else { settings.silence });
             let events = JournalName::door_events(*door);
             let commands = JournalName::door_commands(*door);
             let is_wanted =

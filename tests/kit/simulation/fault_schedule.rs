@@ -12,7 +12,7 @@ use super::providers::ProviderFaults;
 use super::rng::Rng;
 use super::simulation_run::{SimulationRun, machine_name};
 use super::store_faults::{CHECKER, FaultRates, JournalOutage};
-use super::{CHECK_INTERVAL, damage, process};
+use super::{CHECK_INTERVAL, damage, monitoring, process};
 
 /// How often a supervisor checks that its process is alive.
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(700);
@@ -221,7 +221,7 @@ async fn crash_with_unread_door(town: &SimulationRun, chance: &Rng, machine: usi
 }
 
 /// One machine, or all of them, cannot use the journal of a stage, or cannot read the events of a door.
-async fn journal_outage(town: &SimulationRun, chance: &Rng) {
+async fn journal_outage(town: &Arc<SimulationRun>, chance: &Rng) {
     let lives = town.processes();
     let of_events = town.check(|check, _| check.event_journals(&lives));
     let (weather, log, away) = match chance.below(4) {
@@ -237,6 +237,9 @@ async fn journal_outage(town: &SimulationRun, chance: &Rng) {
         None => format!("does not serve {log} to anybody: {away:?}"),
     });
     weather.start_outage(&log, away, from);
+    if away == JournalOutage::Reads {
+        tokio::spawn(monitoring::flap(Arc::clone(town), chance.fork()));
+    }
     if log == JournalName::notify() && from.is_none() {
         wait_for_next_segment(town).await;
     } else {

@@ -7,6 +7,7 @@ use axum::body::Body;
 use axum::http::{Request, StatusCode};
 use axum::response::Response;
 use pd_domain::event::EventAction;
+use pd_domain::incidents::decide::CLOCK_SKEW_MAX;
 use pd_domain::service::RoutingKey;
 use pd_wire::status::BUFFERED_HEADER;
 use tokio::time::timeout;
@@ -85,6 +86,22 @@ pub(super) async fn send_events(town: Arc<SimulationRun>, number: usize) {
 pub(super) async fn trigger(town: &SimulationRun, chance: &Rng, routing_key: RoutingKey, alert: u32) {
     let mut check = MonitoredCheck { name: format!("alert-{alert}"), failing: false };
     send(town, chance, routing_key, &mut check, EventAction::Trigger, (0, alert)).await;
+}
+
+/// Resolves and triggers a new alert a few times. While a door cannot be read, its resolves fall behind later triggers.
+pub(super) async fn flap(town: Arc<SimulationRun>, chance: Rng) {
+    let routing_key = *chance.pick(&installation(town.plan.mode).keys);
+    let monitor = town.plan.monitors + chance.index(1 << 20);
+    let mut check = MonitoredCheck { name: format!("flapping-{monitor}"), failing: false };
+    let actions = [EventAction::Trigger, EventAction::Resolve].into_iter().cycle();
+    for (count, action) in (1..=7).zip(actions) {
+        if town.elapsed() >= town.plan.events_until {
+            return;
+        }
+        send(&town, &chance, routing_key, &mut check, action, (monitor, count)).await;
+        // Only then is the order of two doors' events certain.
+        town.clock.sleep(CLOCK_SKEW_MAX + chance.millis(100, 500)).await;
+    }
 }
 
 async fn send(

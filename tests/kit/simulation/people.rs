@@ -95,8 +95,7 @@ impl Reader {
             return;
         }
         for _ in 0..if chance.permille(250) { 2 } else { 1 } {
-            let mean = if chance.permille(250) { 80 } else { 15 };
-            town.clock.sleep(chance.duration_around(Duration::from_secs(mean))).await;
+            town.clock.sleep(self.delay()).await;
             let (id, at) = (format!("{:x}", chance.next_u64()), town.clock.now());
             let presses =
                 *channel == Channel::Email || (*channel == Channel::Telegram && chance.permille(400));
@@ -108,6 +107,15 @@ impl Reader {
             town.check(|check, _| check.record_written(Written { id, user: self.user, at, names }));
             tokio::spawn(messengers::carry(Arc::clone(town), chance.fork(), *channel, received));
         }
+    }
+
+    /// Some answers wait for the restore, which must have ended their tokens.
+    fn delay(&self) -> Duration {
+        let Self { town, chance, .. } = self;
+        let mean = if chance.permille(250) { 80 } else { 15 };
+        let awaited = town.plan.restore.filter(|_| chance.permille(400));
+        let until_restored = awaited.map(|restore| restore.ends_at().saturating_sub(town.elapsed()));
+        until_restored.unwrap_or_default() + chance.duration_around(Duration::from_secs(mean))
     }
 
     fn asks(&self) -> Vec<Seen> {

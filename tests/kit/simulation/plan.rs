@@ -108,6 +108,11 @@ impl Restore {
         let goes_on = chance.permille(600).then(|| chance.millis(1_000, 30_000));
         Self { copied_at, lost_period: lost, keep_running_for: goes_on }
     }
+
+    /// About when the stores are restored for the last time.
+    pub(super) fn ends_at(self) -> Duration {
+        self.copied_at + self.lost_period + self.keep_running_for.unwrap_or_default()
+    }
 }
 
 /// A machine that never recovers.
