@@ -94,7 +94,7 @@ impl Transport for Console {
                 }
             }
             match within(self.clock.as_ref(), TIMEOUT, printed).await {
-                Some(Ok(Ok(()))) => Outcome::Sent { receipt: "printed".into() },
+                Some(Ok(Ok(()))) => Outcome::sent("printed"),
                 Some(Ok(Err(error))) => {
                     Outcome::Unknown { reason: format!("cannot print to the terminal: {error}") }
                 }
@@ -238,7 +238,7 @@ mod tests {
         let console = console(Passing(out));
         let message = fixture::message();
         for _ in 0..3 {
-            assert_eq!(console.send(&message).await, Outcome::Sent { receipt: "printed".into() });
+            assert_eq!(console.send(&message).await, Outcome::sent("printed"));
             assert_eq!(printed.try_recv().unwrap(), page(&message, false));
         }
     }

@@ -211,7 +211,7 @@ impl Providers {
         let at = self.clock.monotonic();
         let reply = Arc::clone(&problem.reply);
         let previous = self.problems.lock()[n].replace(KnownProblem { problem, at, accepted_at: None });
-        // If the next provider takes the message, this is the only trace of the error in the log.
+        // If the next provider takes the message, nothing else logs the error.
         if previous.is_none_or(|previous| previous.standing(at) == Standing::Working) {
             tracing::warn!(
                 provider = self.list[n].name,
@@ -250,9 +250,11 @@ impl Transport for Providers {
                 let late =
                     || Outcome::Unknown { reason: format!("no response within {} s", share.as_secs()) };
                 match outcome.unwrap_or_else(late) {
-                    sent @ Outcome::Sent { .. } => {
+                    Outcome::Sent { receipt, failover } => {
                         self.note_response(n, true);
-                        return sent;
+                        reasons.extend(failover);
+                        let failover = (!reasons.is_empty()).then(|| shown(&reasons.join("; ")).to_string());
+                        return Outcome::Sent { receipt, failover };
                     }
                     Outcome::Deferred { reason, after } => {
                         return Outcome::Deferred { reason: shown(&reason).to_string(), after };
@@ -323,9 +325,9 @@ mod tests {
     #[tokio::test]
     async fn the_next_provider_gets_only_what_was_certainly_not_accepted() {
         let down = Outcome::Retry { reason: "no balance".to_owned(), after: None, todo: Some("top it up") };
-        let sent = Outcome::Sent { receipt: "r1".to_owned() };
+        let sent = Outcome::sent("r1");
         for (first, expected, asked) in [
-            (down.clone(), Outcome::Sent { receipt: "r1".into() }, 1),
+            (down.clone(), Outcome::Sent { receipt: "r1".into(), failover: Some("a: no balance".into()) }, 1),
             (
                 Outcome::Permanent { reason: "no mobile".to_owned() },
                 Outcome::Permanent { reason: "no mobile".into() },
@@ -342,14 +344,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_local_number_skips_providers_that_need_a_country_code() {
-        let transport = Arc::new(Fixed(Outcome::Sent { receipt: "r".to_owned() }, AtomicUsize::new(0)));
+        let transport = Arc::new(Fixed(Outcome::sent("r"), AtomicUsize::new(0)));
         let mut providers = providers(&[&transport, &transport]);
         providers.list[0].serves = Serves::International;
         assert_eq!([providers.order("+15550100100"), providers.order("4711")], [vec![0, 1], vec![1]]);
     }
 
     fn accepting() -> Arc<Fixed> {
-        Arc::new(Fixed(Outcome::Sent { receipt: "r".to_owned() }, AtomicUsize::new(0)))
+        Arc::new(Fixed(Outcome::sent("r"), AtomicUsize::new(0)))
     }
 
     fn report(provider: &str, fault: Fault) -> DeliveryFailure {
@@ -403,7 +405,7 @@ mod tests {
     async fn a_provider_with_a_problem_is_tried_last_and_named() {
         let down = Outcome::Retry { reason: "no balance".to_owned(), after: None, todo: Some("top it up") };
         let first = Arc::new(Fixed(down.clone(), AtomicUsize::new(0)));
-        let second = Arc::new(Fixed(Outcome::Sent { receipt: "r".to_owned() }, AtomicUsize::new(0)));
+        let second = Arc::new(Fixed(Outcome::sent("r"), AtomicUsize::new(0)));
         let (providers, alone) = (providers(&[&first, &second]), providers(&[&first]));
         for _ in 0..3 {
             providers.send(&fixture::message()).await;

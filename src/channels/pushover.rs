@@ -291,7 +291,7 @@ fn outcome(answer: &Answer, now: Timestamp) -> Outcome {
         }
         _ if status.is_success() && json["status"] == 1 => {
             let receipt = json["receipt"].as_str().or(json["request"].as_str()).unwrap_or("accepted");
-            Outcome::Sent { receipt: receipt.to_owned() }
+            Outcome::sent(receipt)
         }
         StatusCode::TOO_MANY_REQUESTS => match quota_reset(&answer.headers) {
             Some(reset) => unavailable(Some(reset.since(now).max(REPEAT_AFTER)), Some(QUOTA)),

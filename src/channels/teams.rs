@@ -102,7 +102,7 @@ impl Transport for Teams {
                 .await
             {
                 // Whether it posts the card, it does not say.
-                Outcome::Sent { receipt } => Outcome::Sent { receipt: format!("{receipt} by the workflow") },
+                Outcome::Sent { receipt, .. } => Outcome::sent(format!("{receipt} by the workflow")),
                 failure @ (Outcome::Retry { .. }
                 | Outcome::Deferred { .. }
                 | Outcome::Permanent { .. }

@@ -168,7 +168,7 @@ impl Transport for Telegram {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             match self.post(message).await {
-                Ok(receipt) => Outcome::Sent { receipt: receipt.to_string() },
+                Ok(receipt) => Outcome::sent(receipt.to_string()),
                 Err(failure) => failure,
             }
         })

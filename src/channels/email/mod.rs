@@ -199,7 +199,7 @@ impl Email {
             match session.send(letter, limits, self.clock.as_ref()).await {
                 RelayResult::Accepted(receipt) => {
                     self.relay_problems.mail_accepted(n);
-                    return Outcome::Sent { receipt: receipt.to_string() };
+                    return Outcome::Sent { receipt: receipt.to_string(), failover: relay_errors(&refusals) };
                 }
                 RelayResult::Unknown(failure) => {
                     self.relay_problems.mail_refused(n, &failure, self.clock.monotonic());
@@ -216,6 +216,15 @@ impl Email {
         }
         deferred_outcome(&refusals)
     }
+}
+
+/// The refusals that were the relays' own fault.
+fn relay_errors(refusals: &[RelayRefusal]) -> Option<String> {
+    let errors = refusals
+        .iter()
+        .filter(|refused| !matches!(refused.cause, RefusalCause::Temporary | RefusalCause::Message));
+    let reasons: Vec<_> = errors.map(|refused| refused.reason.as_ref()).collect();
+    (!reasons.is_empty()).then(|| text::reason(&reasons.join("; "), "").to_string())
 }
 
 /// The outcome if no relay accepted the mail, and none rejected its recipient.

@@ -171,7 +171,7 @@ fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Outcome {
     };
     let reason = format!("exit code {code}: {complaint}");
     match code {
-        0 => Outcome::Sent { receipt: if said.is_empty() { "exit code 0".to_owned() } else { said } },
+        0 => Outcome::sent(if said.is_empty() { "exit code 0".to_owned() } else { said }),
         // EX_DATAERR, EX_NOUSER, EX_NOHOST
         65 | 67 | 68 => Outcome::Permanent { reason },
         // EX_TEMPFAIL
@@ -188,7 +188,7 @@ mod tests {
     fn the_exit_code_says_what_became_of_the_message() {
         let reason = |code: i32| format!("exit code {code}: bad");
         for (code, expected) in [
-            (Some(0), Outcome::Sent { receipt: "id 7".to_owned() }),
+            (Some(0), Outcome::sent("id 7")),
             (Some(65), Outcome::Permanent { reason: reason(65) }),
             (Some(67), Outcome::Permanent { reason: reason(67) }),
             (Some(68), Outcome::Permanent { reason: reason(68) }),

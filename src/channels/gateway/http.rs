@@ -131,7 +131,7 @@ impl Reply {
             let receipt = self.receipt.as_ref().and_then(|receipt| receipt.render(&fields).ok());
             let receipt = receipt.map(|receipt| ellipsis(receipt.trim(), RECEIPT_CHARS_MAX).to_string());
             let receipt = receipt.filter(|receipt| !receipt.is_empty()).unwrap_or_else(|| status.to_string());
-            return Outcome::Sent { receipt };
+            return Outcome::sent(receipt);
         }
         match status {
             StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE | StatusCode::REQUEST_TIMEOUT => {
@@ -302,7 +302,7 @@ mod tests {
                 ..Answer::default()
             })
         };
-        assert_eq!(receipt(r#"{"ok": 1, "id": "a1"}"#), Outcome::Sent { receipt: "a1".to_owned() });
-        assert_eq!(receipt(r#"{"ok": 1}"#), Outcome::Sent { receipt: "200 OK".to_owned() });
+        assert_eq!(receipt(r#"{"ok": 1, "id": "a1"}"#), Outcome::sent("a1"));
+        assert_eq!(receipt(r#"{"ok": 1}"#), Outcome::sent("200 OK"));
     }
 }

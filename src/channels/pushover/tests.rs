@@ -89,7 +89,7 @@ fn answers_mean() {
             body: body.to_string().into_bytes(),
         };
         let got = match outcome(&answer, Timestamp::from_millis(900_000)) {
-            Outcome::Sent { receipt } => receipt,
+            Outcome::Sent { receipt, .. } => receipt,
             Outcome::Permanent { .. } => "refused".to_owned(),
             Outcome::Deferred { .. } => "deferred".to_owned(),
             Outcome::Retry { after, todo, .. } => {

@@ -181,7 +181,7 @@ impl Receivers {
         }
         let said = format!("the endpoint returned {status}");
         match status {
-            status if status.is_success() => Outcome::Sent { receipt: status.to_string() },
+            status if status.is_success() => Outcome::sent(status.to_string()),
             status if status.is_redirection() => permanent(&format!("{said}: redirects are not followed")),
             StatusCode::REQUEST_TIMEOUT
             | StatusCode::TOO_EARLY

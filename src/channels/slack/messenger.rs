@@ -107,7 +107,7 @@ impl Transport for Messenger {
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
             match self.post(message).await {
-                Ok(receipt) => Outcome::Sent { receipt },
+                Ok(receipt) => Outcome::sent(receipt),
                 Err(outcome) => outcome,
             }
         })

@@ -88,7 +88,7 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
         let code = body["error_code"].as_u64();
         return match (text("sid"), failure(text("status"), "", code)) {
             ("", _) => Outcome::Unknown { reason: format!("{} without a message SID", answer.status) },
-            (sid, None) => Outcome::Sent { receipt: sid.to_owned() },
+            (sid, None) => Outcome::sent(sid.to_owned()),
             // Twilio has created it, and given it up at once.
             (_, Some(reason)) if code.is_none() => Outcome::Permanent { reason },
             (_, Some(reason)) => rejection_fault(code).outcome(reason, None),
@@ -202,7 +202,7 @@ mod tests {
             }
         }
         let sent = outcome(&answer(201, &json!({"sid": "SM1", "status": "queued"})));
-        assert_eq!(sent, Outcome::Sent { receipt: "SM1".to_owned() });
+        assert_eq!(sent, Outcome::sent("SM1"));
         // A login page of the network, for instance.
         assert!(matches!(outcome(&answer(200, &json!("hello"))), Outcome::Unknown { .. }));
     }

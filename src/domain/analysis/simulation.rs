@@ -272,7 +272,7 @@ impl<'a> Simulator<'a> {
             let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { return None };
             let message = self.notify.notifications.get(ids.first()?)?;
             let outcome = if self.channels.contains(&message.contact.channel) {
-                AttemptOutcome::Sent { receipt: Arc::from("") }
+                AttemptOutcome::sent("")
             } else {
                 AttemptOutcome::Permanent { reason: Arc::from("no provider is configured for this channel") }
             };

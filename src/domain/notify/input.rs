@@ -54,6 +54,8 @@ pub enum AttemptOutcome {
     Sent {
         /// The provider's id of the message.
         receipt: Arc<str>,
+        /// The errors of the providers that were tried before it.
+        failover: Option<Arc<str>>,
     },
     /// It was not sent, because it is no longer needed.
     NotNeeded { reason: CancelReason },
@@ -79,4 +81,11 @@ pub enum AttemptOutcome {
     },
     /// It cannot be known whether the provider accepted it.
     Unknown { reason: Arc<str> },
+}
+
+impl AttemptOutcome {
+    /// Accepted by the first provider that was tried.
+    pub fn sent(receipt: impl Into<Arc<str>>) -> Self {
+        Self::Sent { receipt: receipt.into(), failover: None }
+    }
 }

@@ -170,7 +170,9 @@ pub(super) fn cannot_open(error: &crate::keyring::Error) -> AttemptOutcome {
 impl From<transport::Outcome> for AttemptOutcome {
     fn from(outcome: transport::Outcome) -> Self {
         match outcome {
-            transport::Outcome::Sent { receipt } => Self::Sent { receipt: receipt.into() },
+            transport::Outcome::Sent { receipt, failover } => {
+                Self::Sent { receipt: receipt.into(), failover: failover.map(Arc::from) }
+            }
             transport::Outcome::Retry { after, reason, .. } => Self::Retry { after, reason: reason.into() },
             transport::Outcome::Deferred { after, reason } => Self::Deferred { after, reason: reason.into() },
             transport::Outcome::Permanent { reason } => Self::Permanent { reason: reason.into() },

@@ -206,6 +206,8 @@ pub enum Outcome {
     Sent {
         /// The provider's name for it.
         receipt: String,
+        /// The errors of the providers that were tried before it.
+        failover: Option<String>,
     },
     /// The provider certainly did not accept it, for a reason of its own. It may later, and another one may now.
     Retry {
@@ -224,10 +226,15 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// Accepted by the first provider that was tried.
+    pub fn sent(receipt: impl Into<String>) -> Self {
+        Self::Sent { receipt: receipt.into(), failover: None }
+    }
+
     /// The reason for the failure, or the receipt.
     pub fn into_text(self) -> String {
         match self {
-            Self::Sent { receipt } => receipt,
+            Self::Sent { receipt, .. } => receipt,
             Self::Retry { reason, .. }
             | Self::Deferred { reason, .. }
             | Self::Permanent { reason }

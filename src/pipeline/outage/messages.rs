@@ -90,7 +90,9 @@ impl Messenger {
         let mut attempts = 1;
         loop {
             match within(&*self.clock, PROVIDER_TIMEOUT_MAX, transport.send(&message)).await {
-                Some(Outcome::Sent { receipt }) => return NotifyOutcome::Sent { receipt: receipt.into() },
+                Some(Outcome::Sent { receipt, .. }) => {
+                    return NotifyOutcome::Sent { receipt: receipt.into() };
+                }
                 Some(Outcome::Retry { .. } | Outcome::Deferred { .. }) if attempts < ATTEMPTS => {
                     attempts += 1
                 }

@@ -44,7 +44,7 @@ impl Transport for DrillTransport {
                 };
             }
             if self.channel.spec().canary == Some(message.to.address.as_str()) {
-                return Outcome::Sent { receipt: "canary received by the drill".into() };
+                return Outcome::sent("canary received by the drill");
             }
             self.provider.send(message).await
         })

@@ -194,6 +194,17 @@ async fn the_next_relay_is_tried_only_after_a_certain_refusal() {
 }
 
 #[tokio::test]
+async fn a_failover_keeps_the_error_of_the_first_relay() {
+    for (reply, is_error) in [("451 4.3.0 disk full", true), ("450 4.2.0 greylisted", false)] {
+        let (first, second) = (Server::start(), Server::start());
+        first.set_behaviour(Phase::Rcpt, Behaviour::Answer(reply));
+        let outcome = send(&[first.url(), second.url()], LONG_TIMEOUT).await;
+        let Outcome::Sent { failover, .. } = outcome else { panic!("{outcome:?}") };
+        assert_eq!(failover.is_some_and(|error| error.contains(reply)), is_error, "{reply}");
+    }
+}
+
+#[tokio::test]
 async fn refusals_of_all_relays_are_told() {
     let (first, second) = (Server::start(), Server::start());
     first.set_behaviour(Phase::Rcpt, Behaviour::Answer("450 4.2.0 <ann@example.com> greylisted"));
@@ -209,7 +220,7 @@ async fn refusals_of_all_relays_are_told() {
 async fn a_relay_gets_a_whole_mail() {
     let server = Server::start();
     let outcome = send(&[server.url()], LONG_TIMEOUT).await;
-    assert_eq!(outcome, Outcome::Sent { receipt: "250 2.0.0 taken as 4711".into() });
+    assert_eq!(outcome, Outcome::sent("250 2.0.0 taken as 4711"));
     let mails = server.wait_for(1, LONG_TIMEOUT);
     assert_eq!(
         (mails[0].from.as_str(), mails[0].to.as_slice()),

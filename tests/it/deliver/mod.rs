@@ -39,7 +39,7 @@ fn timeout_setting(hangs: bool) -> String {
 /// The outcome in one word, and its text.
 fn outcome_text(outcome: &Outcome) -> (&'static str, String) {
     match outcome {
-        Outcome::Sent { receipt } => ("sent", receipt.clone()),
+        Outcome::Sent { receipt, .. } => ("sent", receipt.clone()),
         Outcome::Retry { reason, .. } | Outcome::Deferred { reason, .. } => ("retry", reason.clone()),
         Outcome::Permanent { reason } => ("permanent", reason.clone()),
         Outcome::Unknown { reason } => ("unknown", reason.clone()),

@@ -28,11 +28,8 @@ async fn what_is_posted() {
     let mut signed = fixture::message_to(server.url());
     signed.to.secret = Some("shared secret".to_owned());
     let webhook = webhook(&["127.0.0.0/8"], LONG_TIMEOUT);
-    assert_eq!(webhook.send(&signed).await, Outcome::Sent { receipt: "202 Accepted".into() });
-    assert_eq!(
-        webhook.send(&fixture::message_to(server.url())).await,
-        Outcome::Sent { receipt: "202 Accepted".into() }
-    );
+    assert_eq!(webhook.send(&signed).await, Outcome::sent("202 Accepted"));
+    assert_eq!(webhook.send(&fixture::message_to(server.url())).await, Outcome::sent("202 Accepted"));
     let requests = server.wait_for(2, LONG_TIMEOUT);
     let request = &requests[0];
     assert_eq!((request.method.as_str(), request.path.as_str()), ("POST", "/hook"));

@@ -88,7 +88,7 @@ impl Transport for FakeTransport {
             if way == TransportMode::Hangs {
                 std::future::pending::<()>().await;
             }
-            Outcome::Sent { receipt: "ok".to_owned() }
+            Outcome::sent("ok")
         })
     }
 }

@@ -204,7 +204,8 @@ async fn deliver(
                     return;
                 }
             } else {
-                Outcome::Sent { receipt }
+                let failover = receipt.ends_with('0').then(|| "the first provider is down".to_owned());
+                Outcome::Sent { receipt, failover }
             }
         }
     };

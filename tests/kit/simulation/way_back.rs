@@ -128,11 +128,7 @@ impl Client for ForwardReceiver {
                 unknown()
             } else {
                 town.check(|check, trace| check.check_forwarded(trace, self.machine, event));
-                if chance.permille(faults.drops_reply) {
-                    unknown()
-                } else {
-                    Outcome::Sent { receipt: "202".into() }
-                }
+                if chance.permille(faults.drops_reply) { unknown() } else { Outcome::sent("202") }
             };
             self.clock.sleep(chance.millis(1, faults.longest_ms)).await;
             Some(outcome)

@@ -67,7 +67,7 @@ impl Installation {
             for fact in &decision.facts {
                 if let notify::Fact::NotificationsClaimed { ids, process, .. } = fact {
                     let receipt = self.accept(ids[0]);
-                    let outcome = AttemptOutcome::Sent { receipt: receipt.into() };
+                    let outcome = AttemptOutcome::sent(receipt);
                     outcomes.push(NotifyInput::Outcome {
                         ids: ids.clone(),
                         process: *process,

@@ -51,7 +51,7 @@ impl Story {
             world.drop_contacts(name);
             add_telephone(&mut world, name, name);
         }
-        let outcome = Some(AttemptOutcome::Sent { receipt: "".into() });
+        let outcome = Some(AttemptOutcome::sent(""));
         let (unread, answers, told) = Default::default();
         Self {
             world,
@@ -85,9 +85,7 @@ impl Story {
                 let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { continue };
                 self.sent += 1;
                 let outcome = self.outcome.clone().map(|outcome| match outcome {
-                    AttemptOutcome::Sent { .. } => {
-                        AttemptOutcome::Sent { receipt: self.sent.to_string().into() }
-                    }
+                    AttemptOutcome::Sent { .. } => AttemptOutcome::sent(self.sent.to_string()),
                     failure => failure,
                 });
                 let (ids, process) = (ids.clone(), *process);

@@ -78,7 +78,7 @@ impl Installation {
             };
             world.create(Operation::CreateNotificationRule { user, rule });
         }
-        Self::of(world, AttemptOutcome::Sent { receipt: "first".into() })
+        Self::of(world, AttemptOutcome::sent("first"))
     }
 
     fn of(world: World, outcome: AttemptOutcome) -> Self {
@@ -95,7 +95,7 @@ impl Installation {
     }
 
     fn recover(&mut self) {
-        self.outcome = AttemptOutcome::Sent { receipt: "accepted".into() };
+        self.outcome = AttemptOutcome::sent("accepted");
     }
 
     fn trigger(&mut self, keys: std::ops::Range<u32>) {
@@ -149,7 +149,7 @@ impl Installation {
     fn send(&mut self, fact: &notify::Fact) -> Option<NotifyInput> {
         let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { return None };
         let mut outcome = self.outcome.clone();
-        if let AttemptOutcome::Sent { receipt } = &mut outcome {
+        if let AttemptOutcome::Sent { receipt, .. } = &mut outcome {
             *receipt = ids[0].to_string().into();
             let page = |id: &NotificationId| &self.notify.pages[&id.page()];
             let user = page(&ids[0]).recipient.assume_user();
@@ -310,16 +310,20 @@ fn a_page_to_another_contact_method_ends_the_wait_for_reports() {
 }
 
 #[test]
-fn the_timeline_has_the_error_of_a_notification_that_is_still_being_retried() {
-    let busy = AttemptOutcome::Retry { after: Some(Duration::from_secs(1)), reason: "HTTP 503".into() };
-    let mut pd = Installation::with_outage(busy);
-    pd.trigger(0..1);
-    pd.wait(3);
-    let errors = pd.first_incident().timeline.iter().filter_map(|entry| match &entry.what {
-        LogEntryKind::AttemptFailed { reason, .. } => Some(&**reason),
-        _ => None,
-    });
-    assert_eq!(errors.collect::<Vec<_>>(), ["HTTP 503"]);
+fn the_timeline_has_the_error_behind_a_retry_or_a_failover() {
+    for outcome in [
+        AttemptOutcome::Retry { after: Some(Duration::from_secs(1)), reason: "HTTP 503".into() },
+        AttemptOutcome::Sent { receipt: "second".into(), failover: Some("HTTP 503".into()) },
+    ] {
+        let mut pd = Installation::with_outage(outcome);
+        pd.trigger(0..1);
+        pd.wait(3);
+        let errors = pd.first_incident().timeline.iter().filter_map(|entry| match &entry.what {
+            LogEntryKind::AttemptFailed { reason, .. } => Some(&**reason),
+            _ => None,
+        });
+        assert_eq!(errors.collect::<Vec<_>>(), ["HTTP 503"]);
+    }
 }
 
 #[test]

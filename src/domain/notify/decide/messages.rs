@@ -30,7 +30,7 @@ impl Draft {
     pub(super) fn note_outcome(&mut self, ids: &[NotificationId], outcome: &AttemptOutcome) {
         let Some((user, message)) = self.message(ids) else { return };
         let delivery = match outcome {
-            AttemptOutcome::Sent { receipt } => Some(Delivery::Accepted(Arc::clone(receipt))),
+            AttemptOutcome::Sent { receipt, .. } => Some(Delivery::Accepted(Arc::clone(receipt))),
             AttemptOutcome::Unknown { .. } => Some(Delivery::Unconfirmed),
             AttemptOutcome::NotNeeded { .. }
             | AttemptOutcome::NotTried { .. }

@@ -38,7 +38,12 @@ impl Draft {
         let ids: Vec<_> = ids.iter().copied().filter(claimed).collect();
         self.note_outcome(&ids, outcome);
         match outcome {
-            AttemptOutcome::Sent { receipt } => {
+            AttemptOutcome::Sent { receipt, failover } => {
+                if let Some(reason) = failover {
+                    for id in &ids {
+                        self.report_first_failure(*id, reason, true);
+                    }
+                }
                 let given_up = self.given_up_pages(&ids);
                 self.end_all(&ids, &NotifyOutcome::Sent { receipt: Arc::clone(receipt) });
                 for settled in given_up {
@@ -110,12 +115,12 @@ impl Draft {
     }
 
     /// The timeline gets the first error of each notification: it may be cancelled or succeed before it ever fails for good.
-    fn report_first_failure(&mut self, id: NotificationId, plan: &RetryPlan<'_>) {
+    fn report_first_failure(&mut self, id: NotificationId, reason: &Arc<str>, was_tried: bool) {
         let Some((message, page)) = self.state.notifications.get(&id).zip(self.state.pages.get(&id.page()))
         else {
             return;
         };
-        let is_first = message.last_error.is_none() || (plan.tried && message.attempts == 1);
+        let is_first = message.last_error.is_none() || (was_tried && message.attempts == 1);
         if let Some(number) =
             page.number.filter(|_| is_first && page.purpose.asks() && self.state.has_format_8())
         {
@@ -124,7 +129,7 @@ impl Draft {
                 number,
                 user,
                 channel,
-                reason: Arc::clone(plan.reason),
+                reason: Arc::clone(reason),
                 at: self.now,
             });
         }
@@ -208,7 +213,7 @@ impl Draft {
             // The SLO report attributes a lost claim to its server's failure, and not to the receiver.
             if !again.is_for_lost_claim() {
                 for id in &planned {
-                    self.report_first_failure(*id, again);
+                    self.report_first_failure(*id, again.reason, again.tried);
                 }
             }
             self.emit(Fact::NotificationPostponed { ids: planned, due, tried, reason, at });

@@ -85,6 +85,9 @@ impl Task {
             self.error_log.record(channel, error, now);
             self.destinations.note_error(destination, error);
         }
+        if outcomes().any(|outcome| matches!(outcome, AttemptOutcome::Sent { failover: Some(_), .. })) {
+            self.metrics.count_provider_error(channel);
+        }
         let reaction = if outcomes().any(|outcome| has_responded(channel, outcome)) {
             Reaction::Responded
         } else if error.is_some() {

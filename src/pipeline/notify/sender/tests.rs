@@ -80,7 +80,7 @@ fn after(ms: u64, outcome: transport::Outcome) -> (Duration, transport::Outcome)
 }
 
 fn sent() -> transport::Outcome {
-    transport::Outcome::Sent { receipt: "ok".to_owned() }
+    transport::Outcome::sent("ok")
 }
 
 fn refused() -> transport::Outcome {

@@ -39,7 +39,7 @@ fn channel() -> impl Strategy<Value = Channel> {
 fn outcome() -> impl Strategy<Value = AttemptOutcome> {
     let reason = || Arc::from("because");
     prop::sample::select(vec![
-        AttemptOutcome::Sent { receipt: reason() },
+        AttemptOutcome::sent(reason()),
         AttemptOutcome::Retry { after: None, reason: reason() },
         AttemptOutcome::Retry { after: Some(Duration::from_secs(400)), reason: reason() },
         AttemptOutcome::NotTried { after: Duration::from_secs(2), reason: reason() },
@@ -136,9 +136,7 @@ impl World {
                 let (process, ids) = (!open.is_empty()).then(|| *index.get(&open))?.clone();
                 self.outcomes += 1;
                 let outcome = match outcome {
-                    AttemptOutcome::Sent { .. } => {
-                        AttemptOutcome::Sent { receipt: format!("r{}", self.outcomes).into() }
-                    }
+                    AttemptOutcome::Sent { .. } => AttemptOutcome::sent(format!("r{}", self.outcomes)),
                     other => other,
                 };
                 Input::Outcome { ids, process, outcome, chance: 12_345 }

@@ -30,7 +30,7 @@ const CALL: Channel = Channel::Phone;
 const ROOM: &[(Channel, usize)] = &[(EMAIL, 9), (HOOK, 9), (SMS, 9), (CALL, 9)];
 
 fn sent(ids: &'static str) -> In {
-    In::Outcome(ids, US, AttemptOutcome::Sent { receipt: Arc::from("250 ok") })
+    In::Outcome(ids, US, AttemptOutcome::sent("250 ok"))
 }
 
 fn retry(ids: &'static str) -> In {

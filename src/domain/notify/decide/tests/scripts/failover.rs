@@ -30,11 +30,7 @@ fn a_suspended_process_cannot_settle_a_released_claim() {
             (0.0, vec![Page(1, &[(0, HOOK)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (3.0, vec![In::Failed(US), Offer(THEM, ROOM)], "postpone 1-0 0ms; them claims 1-0"),
             (4.0, vec![permanent("1-0")], ""),
-            (
-                5.0,
-                vec![In::Outcome("1-0", THEM, AttemptOutcome::Sent { receipt: Arc::from("202") })],
-                "sent 1-0; reached 1",
-            ),
+            (5.0, vec![In::Outcome("1-0", THEM, AttemptOutcome::sent("202"))], "sent 1-0; reached 1"),
         ],
     );
 }

@@ -101,7 +101,7 @@ struct Phone {
 impl Phone {
     fn new() -> Self {
         let state = new_state();
-        Self { state, pages: 0, outcome: AttemptOutcome::Sent { receipt: Arc::from("SM") } }
+        Self { state, pages: 0, outcome: AttemptOutcome::sent("SM") }
     }
 
     /// Pages the user by text message; returns the number of incidents in each message that is sent then.

@@ -3,7 +3,7 @@
 use super::*;
 
 pub(super) fn sent_as(ids: &'static str, receipt: &str) -> In {
-    In::Outcome(ids, US, AttemptOutcome::Sent { receipt: Arc::from(receipt) })
+    In::Outcome(ids, US, AttemptOutcome::sent(receipt))
 }
 
 /// A report about the incident and the user of this page.
