@@ -211,7 +211,6 @@ impl Providers {
         let at = self.clock.monotonic();
         let reply = Arc::clone(&problem.reply);
         let previous = self.problems.lock()[n].replace(KnownProblem { problem, at, accepted_at: None });
-        // If the next provider takes the message, nothing else logs the error.
         if previous.is_none_or(|previous| previous.standing(at) == Standing::Working) {
             tracing::warn!(
                 provider = self.list[n].name,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use pd_domain::schedule::Span;
 use pd_store::journal::Entry;
+use uuid::Uuid;
 
 use super::cursor_check::Verify;
 use super::ownership::{DueWork, TakeoverInput};
@@ -131,7 +132,8 @@ impl<S: Stage> Loop<S> {
             {
                 many.dead_peers.record_takeover(from, now, many.stall_timeout);
             }
-            if self.ownership.takes_over_from(duty).is_some_and(|from| !from.is_nil()) {
+            if let Some(from) = self.ownership.takes_over_from(duty).filter(|from| !from.is_nil()) {
+                self.log_takeover(duty, from);
                 let waited = now.saturating_sub(self.ownership.stalled_since(duty).unwrap_or(now));
                 let end = self.env.clock.now();
                 self.status.send_modify(|status| {
@@ -146,6 +148,15 @@ impl<S: Stage> Loop<S> {
         }
         if trial && !self.ownership.is_unproven(WorkKind::Consuming) {
             self.sources.hint(|_| true);
+        }
+    }
+
+    fn log_takeover(&self, duty: WorkKind, from: Uuid) {
+        if matches!(duty, WorkKind::Lane(_)) {
+            // A healthy server also leaves its failed notifications to the others, whose network may work.
+            tracing::info!(stage = %self.journal, ?duty, %from, "taking over work that another server has not sent");
+        } else {
+            tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from a stopped or unresponsive server");
         }
     }
 
@@ -262,14 +273,8 @@ impl<S: Stage> Loop<S> {
             dead_peers: &silent,
         };
         for (duty, from) in self.ownership.decide(&all, &moment, |limit| self.env.ids.jitter(limit)) {
-            if from.is_nil() {
-                tracing::debug!(stage = %self.journal, ?duty, "taking over unassigned work");
-            } else if matches!(duty, WorkKind::Lane(_)) {
-                // A healthy server also leaves its failed notifications to the others, whose network may work.
-                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work that another server has not sent");
-            } else {
-                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work from a stopped or unresponsive server");
-            }
+            // It is a takeover only once it leads to an entry: the other process may have had nothing to write either.
+            tracing::debug!(stage = %self.journal, ?duty, %from, "trying to take over work");
         }
     }
 

@@ -85,8 +85,9 @@ impl Task {
             self.error_log.record(channel, error, now);
             self.destinations.note_error(destination, error);
         }
-        if outcomes().any(|outcome| matches!(outcome, AttemptOutcome::Sent { failover: Some(_), .. })) {
+        if let Some(error) = outcomes().find_map(failover_error) {
             self.metrics.count_provider_error(channel);
+            self.error_log.record(channel, &format!("{error}; sent through the next provider"), now);
         }
         let reaction = if outcomes().any(|outcome| has_responded(channel, outcome)) {
             Reaction::Responded
@@ -125,6 +126,10 @@ fn provider_error(outcome: &AttemptOutcome) -> Option<&Arc<str>> {
         | AttemptOutcome::NotTried { .. }
         | AttemptOutcome::NotNeeded { .. } => None,
     }
+}
+
+fn failover_error(outcome: &AttemptOutcome) -> Option<&Arc<str>> {
+    if let AttemptOutcome::Sent { failover, .. } = outcome { failover.as_ref() } else { None }
 }
 
 fn has_responded(channel: Channel, outcome: &AttemptOutcome) -> bool {
