@@ -204,6 +204,10 @@ fn take_duration(reader: Reader<'_>) -> Option<(Duration, Reader<'_>)> {
     let Some(Token { word, rest, .. }) = number else { return Some((SNOOZE_DEFAULT, reader)) };
     let (count, unit) = word.split_at(word.find(|c: char| !c.is_ascii_digit()).unwrap_or(word.len()));
     let (seconds, rest) = match unit {
+        // `1,5h` and `1, 5h` are not one minute and a note.
+        "" if rest.next().is_some_and(|next| next.word.starts_with(|c: char| c.is_ascii_digit())) => {
+            return None;
+        }
         "" => rest.next().and_then(|it| Some((seconds_of(&it.word)?, it.rest))).unwrap_or((60, rest)),
         unit => (seconds_of(unit)?, rest),
     };
@@ -377,6 +381,8 @@ mod tests {
             "snooze 5 times",
             "snooze 5x",
             "snooze 1.5h",
+            "snooze 1,5h",
+            "snooze 1, 5h",
             "snooze until 8",
             "snooze 99999999999999999999d",
         ] {
