@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command};
+use pd_base::encoding::shell_quote;
 use pd_client::{Secret, contexts};
 use url::Url;
 
@@ -110,6 +111,16 @@ pub(super) fn sources(matches: &ArgMatches) -> Sources {
 }
 
 impl Global {
+    /// How a suggested command begins, so that it goes to the same server as this one.
+    pub(super) fn program(&self) -> String {
+        let urls: Vec<_> = self.url.iter().map(Url::as_str).collect();
+        match &self.context {
+            Some(context) => format!("pd --context {}", shell_quote(context)),
+            None if !urls.is_empty() => format!("pd --url {}", shell_quote(&urls.join(","))),
+            None => "pd".to_owned(),
+        }
+    }
+
     pub(super) fn output_options(&self) -> OutputOptions {
         let set = |name| std::env::var_os(name).is_some_and(|value| !value.is_empty());
         let plain = self.color == ColorMode::Auto && set("PD_NO_COLOR");

@@ -1,5 +1,7 @@
 //! Bulk options of `pd ack`, `pd resolve` and `pd snooze`: all open incidents, or those of a service.
 
+use std::time::Duration;
+
 use pd_base::kind::Kind;
 use pd_base::triage::including_p1;
 use pd_client::{Client, Typed};
@@ -9,6 +11,7 @@ use pd_wire::rest::incident::{Incident, IncidentStatus};
 use pd_wire::{endpoints, param};
 
 use super::change_status::{BulkResult, TargetStatus};
+use super::still_paging;
 use super::view::{self, count_of};
 use crate::error::{CliError, Exit};
 use crate::lookup;
@@ -53,7 +56,11 @@ pub(crate) async fn run(
 ) -> anyhow::Result<Exit> {
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let client = session.client().await?;
-    let request = request(&client, goal, &bulk).await?;
+    let matching = matching_incidents(&client, &bulk).await?;
+    let mut request = matching.clone().with(param::STATUSES, "triggered");
+    if goal == TargetStatus::Resolved {
+        request = request.with(param::STATUSES, "acknowledged");
+    }
     if result.dry_run {
         let found = client.list::<Incident>(&request, ROUND_SIZE).await?;
         if session.out.is_prose() {
@@ -84,8 +91,11 @@ pub(crate) async fn run(
             break;
         }
     }
-    if matches!(goal, TargetStatus::Snoozed(..)) {
-        super::still_paging::after_snooze(session, &client, &result.done).await;
+    if let TargetStatus::Snoozed(seconds, _) = goal {
+        let acknowledged = matching.with(param::STATUSES, "acknowledged");
+        let end = session.now().plus(Duration::from_secs(seconds));
+        still_paging::after_snoozing_all(session, &client, &acknowledged, &result.done, end).await;
+        still_paging::after_snooze(session, &client, &result.done).await;
     }
     print_result(session, goal, result)
 }
@@ -107,15 +117,12 @@ fn p1_incidents(incidents: &[Typed<Incident>]) -> String {
     including_p1(&p1.map(|incident| incident.incident_number).collect::<Vec<_>>())
 }
 
-async fn request(client: &Client, goal: TargetStatus, bulk: &Bulk) -> anyhow::Result<Call<Paged<Incident>>> {
+/// Lists the incidents that match the filters, whatever their status.
+async fn matching_incidents(client: &Client, bulk: &Bulk) -> anyhow::Result<Call<Paged<Incident>>> {
     let mut request = endpoints::LIST_INCIDENTS
         .call()
         .with(param::SORT_INCIDENTS, "incident_number:asc")
         .with(param::DATE_RANGE, "all");
-    request = request.with(param::STATUSES, "triggered");
-    if goal == TargetStatus::Resolved {
-        request = request.with(param::STATUSES, "acknowledged");
-    }
     for id in lookup::ids(client, Kind::Service, &bulk.service).await? {
         request = request.with(param::SERVICE_IDS, id);
     }

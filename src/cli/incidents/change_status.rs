@@ -273,6 +273,7 @@ pub(crate) async fn change_all(
     if let Err(error) = result.change(session, &ids, |id| id, submit).await {
         result.record_failure(session, &view::numbers(&open), error);
     }
+    still_paging::after_ending_holds(session, &open, &result.done);
 }
 
 /// A requested responder joins by acknowledging, even if someone else already has.

@@ -10,6 +10,7 @@ use pd_wire::rest::maintenance_window::{MaintenanceWindow, Recurrence, WindowUpd
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::{endpoints, param};
 
+use super::condition;
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::{CliError, Exit};
@@ -228,6 +229,10 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     let clock = args.clock.clock(now)?;
     let of = if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
     let services = lookup::ids(&client, Kind::Service, &args.service).await?.into_iter();
+    if args.dry.is_set() {
+        condition::validate("the window", args.condition.as_deref())?;
+        condition::warn(session, "the window", args.condition.as_deref());
+    }
     let mut window = WindowUpdate {
         kind: Some("maintenance_window".to_owned()),
         description: Some(args.description.join(" ")),

@@ -2,6 +2,7 @@
 
 pub(crate) mod business_service;
 pub(crate) mod change_event;
+pub(crate) mod condition;
 pub(crate) mod event_args;
 pub(crate) mod exec;
 pub(crate) mod forward;

@@ -17,6 +17,7 @@ use pd_wire::rest::report::TrialRow;
 use serde_json::{Value, json};
 
 use self::columns::COLUMNS;
+use super::condition;
 use crate::configuration::export;
 use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
@@ -390,6 +391,13 @@ async fn replace_rules(
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
     let service = of.service_id(client).await?;
+    for rule in &rules {
+        let owner = format!("the rule {}", rule.name);
+        if dry.is_set() {
+            condition::validate(&owner, rule.condition.as_deref())?;
+        }
+        condition::warn(session, &owner, rule.condition.as_deref());
+    }
     if dry.is_set() {
         if session.out.is_text() {
             session.out.note("resulting rules (dry run):");

@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use strum::VariantArray as _;
+
 use super::language::{FILTERS, TESTS, environment};
 use super::{CHARS_MAX, FIELD_NAMES, InvalidExpression};
+use crate::event::Severity;
 
 /// Words that are neither names nor calls.
 const KEYWORDS: &[&str] =
@@ -43,6 +46,27 @@ pub(super) fn template(source: &str) -> Result<(), InvalidExpression> {
     }
     let compiled = environment().template_names(source).map_err(|error| syntax_error(&error, source, 0))?;
     check_names(&compiled, source)
+}
+
+/// The first text that `severity` is compared with, although no event has it.
+pub(super) fn unknown_severity(source: &str) -> Option<&str> {
+    let mut tokens = Tokens { source, at: 0 };
+    let (mut is_compared, mut is_nested) = (false, false);
+    while let Some((at, token)) = tokens.next() {
+        match token {
+            Token::Word("severity") => is_compared = !is_nested,
+            Token::Text if is_compared => {
+                let text = source[at..tokens.at].trim_matches(['\'', '"']);
+                if !Severity::VARIANTS.iter().any(|severity| severity.as_str() == text) {
+                    return Some(text);
+                }
+            }
+            Token::Word("not" | "in") | Token::Other('=' | '!' | '[' | '(' | ',') | Token::Text => {}
+            Token::Word(_) | Token::Other(_) => is_compared = false,
+        }
+        is_nested = matches!(token, Token::Other('.'));
+    }
+    None
 }
 
 /// The parts between `{{` and `}}`.

@@ -74,6 +74,12 @@ impl Condition {
         self.compiled.as_ref().err()
     }
 
+    /// A probable mistake in a valid condition. It is no error, because earlier releases accepted it.
+    pub fn warning(&self) -> Option<String> {
+        let text = check::unknown_severity(&self.source)?;
+        Some(format!("no alert has the severity '{text}'; use critical, error, warning or info"))
+    }
+
     /// Whether it holds.
     ///
     /// # Errors
@@ -278,6 +284,20 @@ mod tests {
         assert!(Condition::new(&"(".repeat(500)).error().is_some());
         assert_eq!(Condition::new("'*' in summary").error(), None);
         assert_eq!(Condition::new("source == \"a(\\\"b|c(\"").error(), None);
+    }
+
+    #[test]
+    fn a_misspelled_severity_gets_a_warning() {
+        for (source, misspelled) in [
+            ("severity != 'critcal'", Some("critcal")),
+            ("source == 'db' and severity not in ['info', \"Warning\"]", Some("Warning")),
+            ("severity == 'critical' and source == 'db'", None),
+            ("custom_details.severity == 'P1'", None),
+            ("severity|upper == 'INFO'", None),
+            ("severity is startingwith('crit')", None),
+        ] {
+            assert_eq!(check::unknown_severity(source), misspelled, "{source}");
+        }
     }
 
     #[test]

@@ -87,6 +87,51 @@ fn bulk_commands_name_a_p1_and_the_picker_offers_it_first() {
 }
 
 #[test]
+fn a_suggested_snooze_covers_exactly_what_can_page() {
+    let office = office_with_incidents(12);
+    let create = |options: &str| office.run(&format!("pd maintenance create move --for 1h {options} 2>&1"));
+    has(&create("--service shop"), &["12 incidents can still page", "`pd snooze --all --service "]);
+    has(
+        &create("--if \"severity != 'critcal'\""),
+        &["`pd snooze INCIDENT --for DURATION`", "no alert has the severity 'critcal'"],
+    );
+    office.run("pd snooze 1 3-12 --for 20m");
+    has(&create("--service shop"), &["`pd snooze 1-12 --for DURATION`"]);
+    has(
+        &office.run("pd snooze --all --for 1h 2>&1"),
+        &["snoozed 1 incident", "11 incidents can page sooner", "`pd snooze 1 3-12 --for DURATION`"],
+    );
+}
+
+#[test]
+fn a_snooze_that_is_shorter_than_a_hold_gets_a_warning() {
+    let office = office_with_incidents(0);
+    office.run("pd maintenance create move --service shop --for 1h");
+    for (key, length, warns) in [("short", "10m", true), ("long", "2h", false)] {
+        office.run(&format!("pd trigger {key} --service shop --dedup-key {key}"));
+        let output = office.run(&format!("pd snooze {key} --for {length} 2>&1"));
+        assert_eq!(output.contains("is no longer held, so it pages at"), warns, "{output}");
+    }
+}
+
+#[test]
+fn disabling_a_service_suggests_a_command_for_the_same_server_that_covers_held_incidents() {
+    let office = office_with_incidents(1);
+    office.run("pd maintenance create move --service shop --for 1h; pd trigger held --service shop");
+    has(&office.run("pd --context local service disable shop 2>&1"), &["`pd --context local resolve 1 2`"]);
+}
+
+#[test]
+fn a_dry_run_checks_the_condition() {
+    let office = office();
+    for command in ["maintenance create move --for 1h", "rule add quiet --suppress"] {
+        let dry_run = |condition: &str| format!("pd {command} --dry-run --if \"{condition}\" 2>&1");
+        has(&office.ends(1, &dry_run("severty == 'info'")), &["did you mean `severity`?"]);
+        has(&office.run(&dry_run("severity == 'inof'")), &["no alert has the severity 'inof'"]);
+    }
+}
+
+#[test]
 fn silencing_says_what_can_still_page() {
     let office = office_with_incidents(2);
     let flapping = "if the alert of #1 resolves and fires again, it pages as a new incident";
