@@ -151,18 +151,22 @@ fn retry_policy(draft: &mut Draft, policy: PolicyId) {
     let waiting = || draft.state.unreached.of_policy(policy);
     let backlog = waiting().take_while(|(tried_at, _)| *tried_at < old.reached_at);
     let mut retried: Vec<_> = backlog.take(CATCH_UP_MAX).map(|(_, number)| number).collect();
-    if retried.is_empty() {
+    let (is_backlog, is_full) = (!retried.is_empty(), retried.len() == CATCH_UP_MAX);
+    if !is_backlog {
         retried.extend(waiting().take(PROBES_MAX).map(|(_, number)| number));
     }
-    let pace = if retried.len() < CATCH_UP_MAX {
+    let mut retried = retried.into_iter();
+    draft.budget.for_each(draft, &mut retried, restart);
+    // The budget may have ended the step early, and the rest of a backlog must not wait for the next probe.
+    let has_more = is_full || (is_backlog && retried.next().is_some());
+    let pace = if has_more {
+        RetryPace { not_before: now.plus(CATCH_UP_PAUSE), ..old }
+    } else {
         // After a quiet period, this is a new outage.
         let probes = if now.since(old.not_before) > PROBE_PAUSE_MAX * 4 { 0 } else { old.probes };
         RetryPace { not_before: now.plus(probe_pause(probes, now)), probes: probes.saturating_add(1), ..old }
-    } else {
-        RetryPace { not_before: now.plus(CATCH_UP_PAUSE), ..old }
     };
     draft.emit(Fact::RetryScheduled { policy, pace });
-    draft.budget.for_each(draft, retried.into_iter(), restart);
 }
 
 /// Up to a fifth shorter, for jitter. The rules have no randomness, so the milliseconds of the clock provide it.

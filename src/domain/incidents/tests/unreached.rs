@@ -17,11 +17,12 @@ use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{EscalateReason, Incident, LogEntryKind, Status};
 use crate::incidents::fact::Fact;
 use crate::incidents::input::Input;
-use crate::incidents::snapshot;
+use crate::incidents::{decide, snapshot};
 use crate::notify::decide::decide_within;
 use crate::notify::input::{AttemptOutcome, Input as NotifyInput};
 use crate::notify::{self, NotificationId};
 use crate::service::UrgencyRule;
+use crate::unreached::{RETRY_PAUSE_MIN, RetryPace};
 use crate::user::{Channel, Occasion, Urgency};
 
 /// Both stages, with one provider for every channel. Ann is level 1 and Bob is level 2.
@@ -340,6 +341,22 @@ fn a_backlog_is_only_probed_during_the_outage_and_bundled_after_it() {
     pd.wait(90);
     assert_eq!(pd.unreached(), 0);
     assert!(pd.delivered.len() <= 4 && pd.delivered.iter().all(|user| user == "ann"), "{:?}", pd.delivered);
+}
+
+#[test]
+fn a_backlog_that_exceeds_the_budget_does_not_wait_for_probes() {
+    let mut pd = Installation::with_outage(unavailable());
+    pd.trigger(0..40);
+    pd.wait(100);
+    let World { mut state, mut now, policy, .. } = pd.world;
+    now = now.plus(RETRY_PAUSE_MIN);
+    state.retry_paces.insert(policy, RetryPace { not_before: now, probes: 0, reached_at: now });
+    assert!(state.unreached.of_policy(policy).count() > 30);
+    for _ in 0..20 {
+        state = decide::decide_within(&state, &[], now, Budget { facts: 16, ..Budget::FULL }).state;
+        now = now.plus(Duration::from_secs(1));
+    }
+    assert_eq!(state.unreached.of_policy(policy).count(), 0);
 }
 
 #[test]
