@@ -131,13 +131,14 @@ impl AnswerChecks {
         None
     }
 
-    pub(super) fn record_notify_fact(&mut self, fact: &notify::Fact, seq: Seq) {
+    pub(super) fn record_notify_fact(&mut self, fact: &notify::Fact, seq: Seq, true_now: Timestamp) {
         match fact {
             notify::Fact::NotificationsClaimed { ids, at, .. } => {
                 for (id, page) in ids.iter().filter_map(|id| Some((*id, *self.pages.get(&id.page())?))) {
                     self.claims.entry(page).or_default().push(Claim {
                         id,
-                        at: *at,
+                        // The clock of the process that claimed it may be ahead.
+                        at: true_now.min(*at),
                         outcome: ClaimOutcome::Unknown,
                     });
                 }

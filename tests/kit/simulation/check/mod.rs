@@ -295,7 +295,7 @@ impl Checker {
         for fact in &body.facts {
             found.extend(self.messages.check_fact(self.notify.state(), fact, seq));
             found.extend(formats::check_notify_fact(self.incidents.state(), self.notify.state(), fact));
-            self.answers.record_notify_fact(fact, seq);
+            self.answers.record_notify_fact(fact, seq, self.true_now());
             self.controls.record_notify_fact(fact, self.now);
             self.reports.record_notify_fact(fact, seq, entry.at);
             self.subscriptions.record_notify_fact(self.incidents.state(), fact);
