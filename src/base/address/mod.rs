@@ -32,7 +32,7 @@ pub struct AddressError {
 impl AddressError {
     /// `kind` comes with its article.
     pub fn new(text: &str, kind: &'static str, why: &str, cure: impl Into<String>) -> Self {
-        let text = crate::error_text::hide_passwords(text);
+        let text = crate::error_text::hide_passwords_in_value(text);
         let mut shown: String = text.trim().chars().take(SHOWN_CHARS_MAX).collect();
         if shown.len() < text.trim().len() {
             shown.push('…');

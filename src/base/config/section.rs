@@ -245,7 +245,7 @@ impl<'r, 'a> Section<'r, 'a> {
 fn shown(value: &DeValue<'_>) -> String {
     match value {
         DeValue::String(text) => {
-            let text = crate::error_text::hide_passwords(text);
+            let text = crate::error_text::hide_passwords_in_value(text);
             let beginning: String = text.chars().take(SHOWN_CHARS_MAX).collect();
             format!("{beginning:?}{}", if beginning.len() < text.len() { "…" } else { "" })
         }
