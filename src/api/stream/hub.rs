@@ -186,6 +186,10 @@ impl Hub {
         self.history.push(self.at.next_slot, at.next_slot, &changes);
         self.traffic.add(self.parts.clock.now(), changes.events);
         self.stale |= changes.services || changes.oncalls;
+        if !self.state.tokens.ptr_eq(&moment.state.tokens) {
+            // Wakes the readers, so that those whose token is revoked end now.
+            self.groups.values_mut().for_each(|group| group.send(&super::reader::KEEP_ALIVE));
+        }
         (self.at, self.state) = (at, moment.state);
         self.send_changes(&changes).await;
         if self.stale && self.has_clients() && self.refreshed_before(REFRESH_MIN) {

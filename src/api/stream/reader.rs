@@ -21,10 +21,10 @@ use crate::rest::query::Query;
 /// id.
 const QUEUE: usize = 1_024;
 const QUEUE_BYTES: usize = 4 << 20;
-/// Interval at which something is sent at least, and the token is checked again.
+/// Interval at which something is sent at least.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// An empty comment, sent when there is nothing else.
-const KEEP_ALIVE: Bytes = Bytes::from_static(b":\n\n");
+pub(super) const KEEP_ALIVE: Bytes = Bytes::from_static(b":\n\n");
 
 /// The hub's end of a reader's queue.
 #[derive(Debug)]
@@ -76,7 +76,6 @@ pub(super) struct Reader {
     backlog: Option<std::vec::IntoIter<Item>>,
     at: Position,
     live: QueueReceiver,
-    checked_at: Duration,
 }
 
 impl Reader {
@@ -89,7 +88,6 @@ impl Reader {
     ) -> Self {
         let first = [single_event("hello", hello)].into_iter().chain(joined.first).collect();
         Self {
-            checked_at: parts.clock.monotonic(),
             parts,
             links,
             token,
@@ -103,7 +101,12 @@ impl Reader {
 
     /// The next bytes; `None`: the connection ends.
     pub(super) async fn next(&mut self) -> Option<Bytes> {
-        if self.live.queue.is_closed() || !self.is_token_valid() {
+        // Checked after the wait, so that nothing is sent that happened after a revocation.
+        self.next_chunk().await.filter(|_| self.is_token_valid())
+    }
+
+    async fn next_chunk(&mut self) -> Option<Bytes> {
+        if self.live.queue.is_closed() {
             return None;
         }
         if let Some(bytes) = self.first.pop_front() {
@@ -137,16 +140,9 @@ impl Reader {
         frames.finish()
     }
 
-    /// Whether the token is still valid; checked regularly, since a connection may last for days.
-    fn is_token_valid(&mut self) -> bool {
-        let now = self.parts.clock.monotonic();
-        if now.saturating_sub(self.checked_at) < KEEP_ALIVE_INTERVAL {
-            return true;
-        }
-        self.checked_at = now;
+    fn is_token_valid(&self) -> bool {
         let state = self.parts.incidents.borrow();
-        let token = state.tokens.get(&self.token.id);
-        token.is_some_and(|token| token.expires_at.is_none_or(|at| self.parts.clock.now() < at))
+        state.tokens.get(&self.token.id).is_some_and(|token| token.is_valid(&state, self.parts.clock.now()))
     }
 }
 
