@@ -141,7 +141,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
     assert_eq!((state.schedules.len(), state.feeds.len(), state.calendars.len()), (1, 1, 1));
     let schedule = state.schedules.values().next().unwrap();
     assert_eq!((schedule.name.as_ref(), schedule.layers.len(), schedule.overrides.len()), ("Nights", 2, 1));
-    assert_eq!((state.audit.len(), state.audit_total), (2, 2));
+    assert_eq!((state.audit.iter().count(), state.audit_total), (2, 2));
     assert_eq!((state.webhooks.len(), state.business_services.len(), state.tags.len()), (1, 1, 1));
     assert!(first.conference_bridge.is_some());
     let restored = snapshot::restore(snapshot::records(&state));

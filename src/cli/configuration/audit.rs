@@ -20,7 +20,7 @@ Examples:
 
 /// Show the audit log of configuration changes
 ///
-/// Shows who changed what, with old and new values, newest first. The log keeps the last 5,000 changes for up to 400
+/// Shows who changed what, with old and new values, newest first. The log keeps each user's latest changes for up to 400
 /// days. Changes to secrets and contact details are recorded without their values. Only owners and admins can read the
 /// log.
 ///

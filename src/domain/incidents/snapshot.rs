@@ -422,7 +422,7 @@ fn insert_record(state: &mut State, record: Record) {
         Record::SignIns(user, sign_ins) => _ = state.sign_ins.insert(user, sign_ins),
         Record::Audited(change) => {
             state.audit_total = change.number;
-            state.audit.push_back(change);
+            state.audit.restore(change);
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::action::LastAction;
 use crate::activity::Ledger;
 use crate::answer::conversation::Conversations;
 use crate::answer::poll::Poll;
-use crate::audit::Change;
+use crate::audit::AuditLog;
 use crate::business_service::BusinessService;
 use crate::change_event::ChangeEvent;
 use crate::clock_step::ClockCorrection;
@@ -177,7 +177,7 @@ pub struct State {
     pub forwards: Table<Forward>,
     pub forward_queues: OrdMap<ObjectId, Queue>,
     /// Changes of the configuration, oldest first.
-    pub audit: Vector<Arc<Change>>,
+    pub audit: AuditLog,
     /// Changes ever recorded.
     pub audit_total: u64,
     pub ledger: Ledger,

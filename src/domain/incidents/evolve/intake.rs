@@ -7,10 +7,12 @@ use imbl::Vector;
 use pd_base::time::Timestamp;
 use uuid::Uuid;
 
-use crate::audit::{CHANGES_MAX, Change, RETENTION};
+use crate::access::Access;
+use crate::audit::{CHANGES_MAX, Change, Quota, RESPONDER_CHANGES_MAX};
 use crate::change_event::{CHANGE_EVENTS_MAX, ChangeEvent};
 use crate::command::CommandResult;
 use crate::directions::RequestResult;
+use crate::id::UserId;
 use crate::incidents::fact::RememberedClose;
 use crate::incidents::state::{CommandRecord, Quarantined, State};
 
@@ -80,8 +82,15 @@ pub(super) fn remember_event(state: &mut State, sent_as: Uuid, at: Timestamp) {
 
 pub(super) fn record_change(state: &mut State, change: &Change) {
     state.audit_total = change.number;
-    state.audit.push_back(Arc::new(change.clone()));
-    expire(&mut state.audit, CHANGES_MAX, change.at.minus(RETENTION), |change| change.at);
+    let author = change.author().and_then(|id| state.users.get(&UserId::from(id)));
+    let quota = if !state.has_format_8() {
+        Quota::Shared(CHANGES_MAX)
+    } else if author.is_some_and(|user| user.role.access() < Access::Configure) {
+        Quota::PerAuthor(RESPONDER_CHANGES_MAX)
+    } else {
+        Quota::PerAuthor(CHANGES_MAX)
+    };
+    state.audit.record(Arc::new(change.clone()), quota);
 }
 
 /// Keeps one close per key: the one accepted last, except that an acknowledge does not replace a resolve.

@@ -168,7 +168,7 @@ fn what_is_remembered_outlives_a_snapshot_and_what_was_undone_is_recorded() {
         (schedule, world.name(entry.user), undone.what.as_str()),
         (world.schedule_id("ops"), "cid", "delete_override")
     );
-    let change = world.state.audit.last().unwrap();
+    let change = world.state.audit.iter().next_back().unwrap();
     assert_eq!((world.state.audit_total, &*change.kind, change.fields.len()), (recorded + 1, "schedule", 1));
     assert_eq!(restore(records(&world.state)), world.state);
 }

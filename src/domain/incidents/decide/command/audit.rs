@@ -33,6 +33,10 @@ pub(super) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
         return;
     }
     let old = before.state();
+    let token = command.actor.token.and_then(|id| old.tokens.get(&id));
+    let made_by = token
+        .filter(|token| old.has_format_8() && (token.user.is_none() || token.user != command.actor.user))
+        .map(|token| token.user.map_or(token.id.object_id(), |user| user.object_id()));
     for subject in changed_subjects(old, &draft.state) {
         let Some((action, fields)) = diff(subject, old, &draft.state) else { continue };
         if action == AuditAction::Delete && is_expired(subject, old, draft.now) {
@@ -42,7 +46,7 @@ pub(super) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
         let name = subject.name(&draft.state).or_else(|| subject.name(old)).unwrap_or_default();
         let number = draft.state.audit_total + 1;
         let (at, actor, kind) = (draft.now, command.actor, kind.into());
-        let change = Change { number, at, actor, action, kind, object, name, fields };
+        let change = Change { number, at, actor, made_by, action, kind, object, name, fields };
         draft.emit(Fact::Audited(Box::new(change)));
     }
 }
