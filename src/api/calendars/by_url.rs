@@ -64,6 +64,7 @@ pub(super) fn seal(deps: &Deps, url: &str, zone: &Zone) -> Result<CalendarUrl, E
         uses_user_zones: false,
         user_agent: None,
         doubtful_events: None,
+        added_by: None,
     })
 }
 
@@ -138,6 +139,7 @@ async fn absences(
         calendar.users.clone()
     };
     let audience = Audience { users, filter: calendar.filter.clone(), zone: zone(url) };
+    let calendar = calendar.clone();
     let read = tokio::task::spawn_blocking(move || {
         if !state.has_format_7() {
             let zone = audience.first_zone(&state);
@@ -150,11 +152,15 @@ async fn absences(
         let selection = Selection::read(&text, &audience, &state, &keyring, now)?;
         require_complete(&selection.file)?;
         let absences = selection.absences(&audience, &state);
+        // The count stays until a user confirms the filter, although later refreshes change nothing more.
+        let reassigned = selection.reassigned_events(&calendar, &absences, &audience, &state);
+        let reassigned =
+            calendar.url().and_then(|url| url.doubtful_events).max((reassigned > 0).then_some(reassigned));
         let details = ReadingDetails {
             filter: audience.filter,
             users: audience.users,
             user_absences: absences.individual,
-            doubtful_events: selection.doubtful_events,
+            doubtful_events: selection.doubtful_events.or(reassigned),
         };
         Ok((absences.shared, Some(Box::new(details))))
     });

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pd_base::zone::Zone;
 use pd_domain::id::{ScheduleId, UserId};
+use pd_domain::schedule::calendar_filter::CalendarFilter;
 use pd_domain::schedule::changes::{ABSENCES_MAX, CalendarChange};
 use pd_domain::schedule::{Calendar, CalendarUrl, Schedule, Span};
 use pd_wire::rest::feed::{self as wire, CalendarUpdate};
@@ -27,6 +28,9 @@ pub(super) struct Source {
     text: String,
     url: Option<String>,
     user_agent: Option<Arc<str>>,
+    added_by: Option<UserId>,
+    /// Set if the caller may not see the titles. Any other filter than this one would reveal them, word by word.
+    only_filter: Option<CalendarFilter>,
 }
 
 impl Source {
@@ -37,6 +41,8 @@ impl Source {
         update: &mut CalendarUpdate,
     ) -> Result<Self, Error> {
         let user_agent = options::user_agent(old, update)?;
+        let mut added_by = cx.token.user.filter(|_| cx.state.has_format_8());
+        let mut only_filter = None;
         let url = match (update.ical.take(), &update.url, old.and_then(Calendar::url)) {
             (Some(_), Some(_), _) => {
                 return Err(Error::invalid("calendar: `url` cannot be combined with `absences` or `ical`"));
@@ -44,9 +50,18 @@ impl Source {
             (Some(_), None, _) if update.user_agent.as_ref().is_some_and(|text| !text.is_empty()) => {
                 return Err(Error::invalid("calendar.user_agent: applies only to a URL, not to a file"));
             }
-            (Some(text), None, _) => return Ok(Self { text, url: None, user_agent: None }),
+            (Some(text), None, _) => {
+                return Ok(Self { text, url: None, user_agent: None, added_by, only_filter });
+            }
             (None, Some(url), _) => by_url::parse(url)?,
-            (None, None, Some(stored)) => by_url::open(cx.deps(), stored).map_err(Error::internal)?,
+            (None, None, Some(stored)) => {
+                added_by = stored.added_by;
+                let viewer = cx.view()?.viewer;
+                only_filter = old
+                    .filter(|old| !viewer.sees_calendar_details(old))
+                    .map(|old| old.filter.clone().unwrap_or_else(CalendarFilter::unfiltered));
+                by_url::open(cx.deps(), stored).map_err(Error::internal)?
+            }
             (None, None, None) if old.is_some() => {
                 return Err(Error::invalid(
                     "this calendar has no URL, and the titles of its events are not stored; provide its file again",
@@ -57,10 +72,22 @@ impl Source {
         let _download = cx.large_bodies().downloads.acquire().await.ok();
         let text = by_url::download(cx.deps(), &url, user_agent.as_deref()).await;
         let text = text.map_err(|why| Error::invalid(format!("calendar.url: download failed: {why}")))?;
-        Ok(Self { text, url: Some(url), user_agent })
+        Ok(Self { text, url: Some(url), user_agent, added_by, only_filter })
+    }
+
+    pub(super) fn hides_details(&self) -> bool {
+        self.only_filter.is_some()
     }
 
     pub(super) fn select(&self, cx: &RequestContext, audience: &Audience) -> Result<Selection, Error> {
+        if let Some((stored, wanted)) = self.only_filter.as_ref().zip(audience.filter.as_ref())
+            && !wanted.reveals_no_more_than(stored)
+        {
+            return Err(Error::denied(
+                "only admins and the user who added this calendar can filter it by the text of its events; ask one of \
+                 them, or provide its URL",
+            ));
+        }
         Selection::read(&self.text, audience, &cx.state, &cx.deps().keyring, cx.deps().clock.now())
             .map_err(|error| Error::invalid(format!("calendar.ical: {error}")))
     }
@@ -117,6 +144,7 @@ pub(super) async fn calendars(
             uses_user_zones: is_one_calendar && audience.zone.is_none(),
             user_agent: source.user_agent.clone(),
             doubtful_events: selection.doubtful_events.filter(|_| cx.state.has_format_7()),
+            added_by: source.added_by,
             ..url
         });
         changes.push(CalendarChange {

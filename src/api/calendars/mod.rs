@@ -13,7 +13,6 @@ mod selection;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use pd_base::access::Access;
 use pd_base::zone::Zone;
 use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::id::{CalendarId, UserId};
@@ -70,7 +69,7 @@ impl Resource for Calendar {
             all_users: self.has_all_users(),
             absences: absences.iter().map(absence).collect(),
             user_absences: user_absences.collect(),
-            filter: self.filter.as_ref().map(options::show_filter),
+            filter: self.filter.as_ref().map(|filter| options::show_filter(filter, self, view)),
             user_agent: self.url().and_then(|url| url.user_agent.as_deref()).map(str::to_owned),
             read_at: self.read_at.to_iso(),
             host: self.url().and_then(|url| by_url::host(view, url)),
@@ -143,20 +142,17 @@ async fn preview_existing(
     id: String,
     One(mut update): One<CalendarUpdate>,
 ) -> Reply<One<wire::CalendarPreview>> {
-    let owner = owner(&cx, &id);
-    cx.require_permission_for(owner)?;
+    cx.require_permission_for(owner(&cx, &id))?;
     let old = cx.object::<Calendar>(&id)?;
     let is_stored_feed = update.ical.is_none() && update.url.is_none();
     let mut audience = options::audience(&cx, Some(&old), &update)?;
     if is_stored_feed && audience.zone.is_none() {
         audience.zone = stored_zone(&cx, &old);
     }
-    let selection = Source::fetch(&cx, Some(&old), &mut update).await?.select(&cx, &audience)?;
-    let mut preview = report::preview(&cx.view()?, &selection, &audience);
-    // The stored URL is a secret, and titles can say who is ill.
-    let may_read_titles = cx.access() >= Access::Administer || (owner.is_some() && owner == cx.token.user);
-    if is_stored_feed && !may_read_titles {
-        report::hide_titles(&mut preview);
+    let source = Source::fetch(&cx, Some(&old), &mut update).await?;
+    let mut preview = report::preview(&cx.view()?, &source.select(&cx, &audience)?, &audience);
+    if source.hides_details() {
+        report::hide_details(&mut preview);
     }
     Ok(One(preview))
 }
@@ -269,7 +265,9 @@ async fn settings_change(
     let has_new_options = rules(&audience.filter) != rules(&old.filter) || has_user_agent;
     let has_new_users = audience.users.iter().any(|user| !old.users.contains(user));
     let is_filtered = rules(&old.filter) != CalendarFilter::unfiltered();
-    let needs_refetch = has_new_options || (has_new_users && is_filtered && old.url().is_some());
+    let is_confirmed = update.filter.is_some() && old.url().is_some_and(|url| url.doubtful_events > Some(0));
+    let needs_refetch =
+        has_new_options || is_confirmed || (has_new_users && is_filtered && old.url().is_some());
     if !needs_refetch {
         let mut warnings = Vec::new();
         if has_new_users && !old.user_absences.is_empty() {
@@ -281,7 +279,7 @@ async fn settings_change(
     let (changes, import) = ical_import::calendars(cx, &source, &audience, Grouping::OneCalendar).await?;
     let change =
         CalendarChange { name: without_reading.name, ..changes.into_iter().next().unwrap_or_default() };
-    let mut warnings = Vec::new();
+    let mut warnings = import.warnings;
     if !import.unmatched.is_empty() {
         warnings.push(format!(
             "names that match no user: {}; run `pd calendar preview {}` to list them",
@@ -323,7 +321,7 @@ fn calendar_with_import(
     let users = others.iter().flat_map(|other| &other.users).chain(&calendar.users).copied().collect();
     let import = wire::Import {
         absent_layers: ical_import::absent_layers(cx, &users)?,
-        warnings: cx.time_off_warnings(&users)?,
+        warnings: [import.warnings, cx.time_off_warnings(&users)?].concat(),
         others: others.into_iter().map(|other| other.show(&view)).collect::<Result<_, _>>()?,
         ..import
     };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use pd_base::zone::Zone;
 use pd_domain::id::UserId;
+use pd_domain::privacy::{placeholder, placeholder_id};
 use pd_domain::schedule::Calendar;
 use pd_domain::schedule::calendar_filter::{CalendarFilter, EventMode, PeopleMode};
 use pd_wire::rest::feed::{self as wire, CalendarUpdate};
@@ -12,6 +13,7 @@ use super::selection::Audience;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{self, ids_of};
+use crate::view::View;
 
 const USER_AGENT_CHARS_MAX: usize = 255;
 
@@ -46,7 +48,11 @@ pub(super) fn audience(
         None => (is_requested || (is_feed && cx.state.has_format_7())).then(CalendarFilter::default),
     };
     let change = update.filter.clone().unwrap_or_default();
-    let filter = base.map(|base| merge(cx, CalendarFilter { all_users, ..base }, change)).transpose()?;
+    let mut filter = base.map(|base| merge(cx, CalendarFilter { all_users, ..base }, change)).transpose()?;
+    if let Some(filter) = filter.as_mut().filter(|_| is_feed || update.absences.is_some()) {
+        filter.is_read_strictly =
+            update.url.is_none() && filter.people == PeopleMode::Auto && cx.state.has_format_8();
+    }
     Ok(Audience { users, filter, zone: zone.map(|name| Zone::named_or_utc(&name)) })
 }
 
@@ -74,9 +80,13 @@ fn merge(
     let trimmed = |terms: Vec<String>| {
         terms.iter().map(|term| term.trim().to_owned()).filter(|term| !term.is_empty()).collect()
     };
-    filter.include = change.include.map_or(filter.include, trimmed);
-    filter.exclude = change.exclude.map_or(filter.exclude, trimmed);
-    filter.only = change.only.map_or(filter.only, trimmed);
+    // A client may send back what it has read.
+    let given = |terms: Option<Vec<String>>| {
+        terms.filter(|terms| !terms.iter().any(|term| placeholder_id(term).is_some()))
+    };
+    filter.include = given(change.include).map_or(filter.include, trimmed);
+    filter.exclude = given(change.exclude).map_or(filter.exclude, trimmed);
+    filter.only = given(change.only).map_or(filter.only, trimmed);
     for (alias, user) in change.aliases {
         let alias = alias.trim();
         filter.aliases.retain(|known, _| known.to_lowercase() != alias.to_lowercase());
@@ -93,7 +103,20 @@ fn merge(
     Ok(filter)
 }
 
-pub(super) fn show_filter(filter: &CalendarFilter) -> wire::CalendarFilter {
+pub(super) fn show_filter(
+    filter: &CalendarFilter,
+    calendar: &Calendar,
+    view: &View<'_>,
+) -> wire::CalendarFilter {
+    // With `--only sick`, the term says why the calendar's users are off. An alias can too.
+    let is_visible = view.viewer.sees_calendar_details(calendar);
+    let shown = |terms: &[String]| {
+        Some(if is_visible || terms.is_empty() {
+            terms.to_vec()
+        } else {
+            vec![placeholder(calendar.id.object_id())]
+        })
+    };
     let events = match filter.events {
         EventMode::Auto => "auto",
         EventMode::All => "all",
@@ -106,10 +129,15 @@ pub(super) fn show_filter(filter: &CalendarFilter) -> wire::CalendarFilter {
     wire::CalendarFilter {
         events: Some(events.to_owned()),
         people: Some(people.to_owned()),
-        include: Some(filter.include.clone()),
-        exclude: Some(filter.exclude.clone()),
-        only: Some(filter.only.clone()),
-        aliases: filter.aliases.iter().map(|(alias, user)| (alias.clone(), Some(user.to_string()))).collect(),
+        include: shown(&filter.include),
+        exclude: shown(&filter.exclude),
+        only: shown(&filter.only),
+        aliases: filter
+            .aliases
+            .iter()
+            .filter(|_| is_visible)
+            .map(|(alias, user)| (alias.clone(), Some(user.to_string())))
+            .collect(),
     }
 }
 

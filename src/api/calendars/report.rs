@@ -30,6 +30,7 @@ pub(super) fn import(view: &View<'_>, selection: &Selection) -> wire::Import {
         more_skipped: file.more_skipped + skipped.count(),
         unmatched: unmatched(view, selection),
         doubtful_events: selection.doubtful_events.filter(|count| *count > 0),
+        warnings: warnings(selection),
         ..wire::Import::default()
     }
 }
@@ -69,16 +70,41 @@ pub(super) fn preview(view: &View<'_>, selection: &Selection, audience: &Audienc
         past: selection.file.past,
         truncated: selection.file.is_truncated,
         unmatched: unmatched(view, selection),
+        warnings: warnings(selection),
     }
 }
 
-/// Removes everything that comes from the text of events.
-pub(super) fn hide_titles(preview: &mut wire::CalendarPreview) {
+/// Leaves only the time off, which every user can see anyway.
+pub(super) fn hide_details(preview: &mut wire::CalendarPreview) {
     preview.unmatched.clear();
+    preview.events.retain(|event| event.time_off);
     for event in &mut preview.events {
         event.title = "(private)".to_owned();
-        event.reason = "only the calendar's owner and admins can see details".to_owned();
+        event.reason = "only admins and the user who added the calendar can see details".to_owned();
     }
+}
+
+/// Names the options that would count the events that are ignored only for lack of evidence.
+fn warnings(selection: &Selection) -> Vec<String> {
+    let count = |reasons: &[IgnoreReason]| {
+        let is_counted =
+            |decision: &Decision| matches!(decision, Decision::Ignored(reason) if reasons.contains(reason));
+        selection.events().filter(|(_, decision)| is_counted(decision)).count()
+    };
+    let mut warnings = Vec::new();
+    let has_time_off = selection.events().any(|(_, decision)| !matches!(decision, Decision::Ignored(_)));
+    if !has_time_off && count(&[IgnoreReason::Meeting, IgnoreReason::NotMarked]) > 0 {
+        warnings
+            .push("no upcoming event looks like time off; to count every event, add --events all".to_owned());
+    }
+    let unassigned = count(&[IgnoreReason::NoName, IgnoreReason::NotEveryones]);
+    if unassigned > 0 {
+        warnings.push(format!(
+            "events that take nobody off call because they name no user: {unassigned}; if every event is for all of the \
+             calendar's users, add --people all"
+        ));
+    }
+    warnings
 }
 
 fn unmatched(view: &View<'_>, selection: &Selection) -> Vec<wire::UnmatchedName> {
@@ -129,6 +155,7 @@ fn ignore_reason(view: &View<'_>, reason: &IgnoreReason) -> String {
         }
         IgnoreReason::NotMarked => "is not marked as time off",
         IgnoreReason::NoName => "does not say who is off",
+        IgnoreReason::NotEveryones => "names no user, and is not clearly a holiday for everyone",
         IgnoreReason::UnknownName(name) => return format!("is for {name}, who is not a user"),
         IgnoreReason::AmbiguousName(_, users) => {
             return format!("could belong to several users: {}", view.user_names(users));

@@ -6,11 +6,11 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
-use pd_domain::schedule::Span;
 use pd_domain::schedule::absence::merge_spans;
 use pd_domain::schedule::calendar_absences::{self, USER_ABSENCES_MAX, UserAbsences};
-use pd_domain::schedule::calendar_filter::{CalendarFilter, Decision, Directory, decide};
+use pd_domain::schedule::calendar_filter::{CalendarFilter, Decision, Directory, IgnoreReason, decide};
 use pd_domain::schedule::changes::ABSENCES_MAX;
+use pd_domain::schedule::{Calendar, Span};
 use pd_pipeline::keyring::Keyring;
 
 use super::ical_read::{self, FileAbsences, FileEvent};
@@ -93,6 +93,36 @@ impl Selection {
     /// The events that are not over.
     pub(super) fn events(&self) -> impl Iterator<Item = (&FileEvent, &Decision)> {
         self.file.events.iter().map(|event| (event, &self.decisions[event.index]))
+    }
+
+    /// How many events gave time off to a user in `stored`, and no longer do in `new`.
+    pub(super) fn reassigned_events(
+        &self,
+        stored: &Calendar,
+        new: &SelectedAbsences,
+        audience: &Audience,
+        state: &State,
+    ) -> usize {
+        let new = Calendar {
+            absences: new.shared.clone(),
+            user_absences: new.individual.clone(),
+            ..stored.clone()
+        };
+        let is_reassigned = |(event, decision): &(&FileEvent, &Decision)| {
+            // An event that was everyone's was also that of the first user whom it no longer applies to.
+            let witness = match decision {
+                Decision::Users(_, users) => stored.users.iter().find(|user| !users.contains(user)),
+                Decision::Ignored(IgnoreReason::Canceled | IgnoreReason::Tentative)
+                | Decision::Everyone(_) => None,
+                Decision::Ignored(_) => stored.users.first(),
+            };
+            witness.is_some_and(|user| {
+                let has =
+                    |calendar: &Calendar, span| calendar.absences_of(*user).any(|absence| absence == span);
+                event.spans(&audience.zone_of(state, *user)).any(|span| has(stored, span) && !has(&new, span))
+            })
+        };
+        self.events().filter(is_reassigned).count()
     }
 
     pub(super) fn absences(&self, audience: &Audience, state: &State) -> SelectedAbsences {

@@ -167,14 +167,17 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
         ..args.options.request(&client, &args.user).await?
     };
     let known = client.all(&endpoints::LIST_CALENDARS.call()).await?;
-    let (call, to) = match known.iter().find(|it| it.name == args.name) {
-        Some(known) => (endpoints::UPDATE_CALENDAR.send_to(&known.head.id, One(calendar.clone())), "replace"),
-        None => (endpoints::CREATE_CALENDAR.send(One(calendar.clone())), "create"),
-    };
-    let what = format!("{to} the calendar {}", escape(&args.name));
-    if let Some(exit) = args.dry.report(session, "calendar", &calendar, &what)? {
-        return Ok(exit);
+    let known: Option<&Calendar> = known.iter().map(|known| &**known).find(|known| known.name == args.name);
+    if args.dry.is_set() {
+        let events = preview::rehearse_import(session, &client, known, &calendar).await?;
+        let verb = if known.is_some() { "replace" } else { "create" };
+        let what = format!("{verb} the calendar {} with {}", escape(&args.name), count_of(events, "event"));
+        return Ok(args.dry.report(session, "calendar", &calendar, &what)?.unwrap_or(Exit::Ok));
     }
+    let call = match known {
+        Some(known) => endpoints::UPDATE_CALENDAR.send_to(&known.head.id, One(calendar)),
+        None => endpoints::CREATE_CALENDAR.send(One(calendar)),
+    };
     let made = patient(&client).submit(call).await?;
     let now = session.now();
     CALENDARS.print(session, &made, |_| describe_import(&made, now))

@@ -15,7 +15,7 @@
 //! | 5 | 0.2.0 | integration settings, change events, forwards, cron heartbeats, swaps, shadow rules |
 //! | 6 | 0.3.0 | replies in the journal, event ordering, sessions, time off, Web Push, compressed SQLite entries |
 //! | 7 | 0.4.0 | `RequiresFormat7`, which stops older releases; outages and failovers; origins of credentials; business services, dependencies, orchestrations, tags, team parents, conference bridges; incident leads, manual pages, what merges carry over, recipients of status updates; history of schedules, teams as escalation targets, handoff announcements; replay doors, outage pages |
-//! | 8 | 0.5.0 | `RequiresFormat8`; deferred pages, retries of unreached incidents, failed attempts in timelines, snoozes that survive a reopening |
+//! | 8 | 0.5.0 | `RequiresFormat8`; deferred pages, retries of unreached incidents, failed attempts in timelines, snoozes that survive a reopening; who added a calendar, audit log quotas, limited Opsgenie keys |
 
 pub(crate) mod legacy;
 
@@ -99,6 +99,9 @@ impl Operation {
                 if changes_orchestration(change) =>
             {
                 FORMAT_7
+            }
+            Self::CreateCalendar(change) | Self::UpdateCalendar { change, .. } if change.needs_format_8() => {
+                FORMAT_8
             }
             Self::CreateCalendar(change) | Self::UpdateCalendar { change, .. } if change.needs_format_7() => {
                 FORMAT_7

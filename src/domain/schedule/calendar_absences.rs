@@ -6,6 +6,7 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::calendar_filter::PeopleMode;
 use super::changes::CalendarChange;
 use super::{Calendar, CalendarSource, CalendarUrl, Span};
 use crate::id::UserId;
@@ -64,6 +65,15 @@ pub enum Doubt {
     TooManyHolidays,
 }
 
+/// How the stricter assignment of 0.5.0 affects a calendar that has a filter.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Reassignment {
+    /// A refresh has put users back on call during this many events.
+    Done(usize),
+    /// Its file was read by 0.4.0, and all of its users have upcoming time off, which may be one person's.
+    Pending,
+}
+
 impl Calendar {
     pub fn absences_of(&self, user: UserId) -> impl Iterator<Item = Span> + '_ {
         let own = self.user_absences.iter().filter(move |entry| entry.users.binary_search(&user).is_ok());
@@ -77,6 +87,18 @@ impl Calendar {
             entry.users.retain(|user| users.contains(user));
         }
         Self { users: users.into_iter().collect(), user_absences: normalize(self.user_absences), ..self }
+    }
+
+    /// `is_shared` if it has several users, or is one of several that an import has made for different time zones.
+    pub fn reassignment(&self, is_shared: bool, now: Timestamp) -> Option<Reassignment> {
+        let filter = self.filter.as_ref()?;
+        if let Some(url) = self.url() {
+            return url.doubtful_events.filter(|count| *count > 0).map(Reassignment::Done);
+        }
+        let is_everyone_off =
+            self.users.iter().all(|user| self.absences_of(*user).any(|span| span.end > now));
+        let is_lenient = filter.people == PeopleMode::Auto && !filter.is_read_strictly;
+        (is_lenient && is_shared && is_everyone_off).then_some(Reassignment::Pending)
     }
 
     /// Titles are not stored, so a calendar that came from a file is judged by the times of its events.
@@ -102,6 +124,11 @@ impl Calendar {
 }
 
 impl CalendarChange {
+    pub(crate) fn needs_format_8(&self) -> bool {
+        self.filter.as_ref().is_some_and(|filter| filter.is_read_strictly)
+            || self.url.as_ref().is_some_and(|url| url.added_by.is_some())
+    }
+
     pub(crate) fn needs_format_7(&self) -> bool {
         self.filter.is_some()
             || !self.user_absences.is_empty()
@@ -153,6 +180,20 @@ mod tests {
             assert_eq!(unfiltered.doubt(Timestamp::EPOCH), expected, "{hours:?}");
             let confirmed = Calendar { filter: Some(CalendarFilter::unfiltered()), ..unfiltered };
             assert_eq!(confirmed.doubt(Timestamp::EPOCH), None);
+        }
+    }
+
+    #[test]
+    fn a_shared_file_from_an_earlier_release_needs_another_import() {
+        let with = |filter| Calendar { filter: Some(filter), ..calendar(&users(), &[24]) };
+        let lenient = with(CalendarFilter::default());
+        assert_eq!(lenient.reassignment(true, Timestamp::EPOCH), Some(Reassignment::Pending));
+        assert_eq!(lenient.reassignment(false, Timestamp::EPOCH), None);
+        assert_eq!(lenient.reassignment(true, Timestamp::MAX), None);
+        for filter in
+            [CalendarFilter::unfiltered(), CalendarFilter { is_read_strictly: true, ..Default::default() }]
+        {
+            assert_eq!(with(filter).reassignment(true, Timestamp::EPOCH), None);
         }
     }
 

@@ -35,6 +35,9 @@ pub struct CalendarUrl {
     /// See [`ReadingDetails::doubtful_events`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub doubtful_events: Option<usize>,
+    /// The user who gave the address, and can therefore read the whole feed anyway. From format 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub added_by: Option<UserId>,
 }
 
 impl CalendarUrl {
@@ -52,6 +55,7 @@ pub struct ReadingDetails {
     pub users: Vec<UserId>,
     pub user_absences: Vec<UserAbsences>,
     /// For a calendar without a filter: how many upcoming events the default filter would not apply to all users.
+    /// With a filter: how many a refresh has stopped applying to someone, since a user last confirmed the filter.
     pub doubtful_events: Option<usize>,
 }
 

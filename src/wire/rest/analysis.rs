@@ -43,7 +43,7 @@ pub struct Finding {
     /// `policy_reaches_nobody`, `policy_without_level`, `service_reaches_nobody`, `level_reaches_nobody`,
     /// `schedule_gap`, `overrides_run_out`, `user_unreachable`, `user_without_rule`, `last_resort_unreachable`,
     /// `last_resort_on_console`, `service_without_integration`, `layer_absent`, `shift_conflict`,
-    /// `address_unusable`, `calendar_unread`, `calendar_doubtful`,
+    /// `address_unusable`, `calendar_unread`, `calendar_doubtful`, `calendar_reassigned`, `calendar_missing_users`,
     /// `contact_methods_fail`, `contact_method_unverified`, `contact_method_opted_out` or `time_zone_unknown`.
     #[serde(rename = "type")]
     pub kind: String,

@@ -90,7 +90,7 @@ pub struct Import {
     /// Periods in the next year during which all users of a schedule layer are on time off.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub absent_layers: Vec<AbsentLayer>,
-    /// Conflicts in shifts during the users' upcoming time off.
+    /// Options that would count more events, and conflicts in shifts during the users' upcoming time off.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// Additional calendars with the same name, created for users in other time zones.
@@ -154,8 +154,8 @@ pub struct CalendarFilter {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(deserialize_with = "crate::empty::omitted")]
     pub events: Option<String>,
-    /// `named` applies each event to the user it names, `all` to all of the calendar's users, and `auto` chooses
-    /// based on the feed.
+    /// `named` applies each event to the user it names, `all` to all of the calendar's users, and `auto` is like
+    /// `named`, except for holidays and for a calendar with one user.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(deserialize_with = "crate::empty::omitted")]
     pub people: Option<String>,
@@ -204,6 +204,9 @@ pub struct CalendarPreview {
     /// Whether the end of the file is missing.
     pub truncated: bool,
     pub unmatched: Vec<UnmatchedName>,
+    /// Options that would count more events.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 named! { CalendarPreview: "calendar_preview", "calendar_previews"; }

@@ -122,7 +122,10 @@ fn when_everybody_is_off_it_is_told_who_stands_in() {
     write_calendar(
         &rig,
         "day.ics",
-        &format!("BEGIN:VEVENT\nDTSTART;VALUE=DATE:{}\nEND:VEVENT", day.replace('-', "")),
+        &format!(
+            "BEGIN:VEVENT\nSUMMARY:Company holiday\nDTSTART;VALUE=DATE:{}\nEND:VEVENT",
+            day.replace('-', "")
+        ),
     );
     let import = "calendar import day.ics --name holidays --user mia --user yui";
     for _ in 0..2 {

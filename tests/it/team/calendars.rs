@@ -174,3 +174,56 @@ fn an_unfiltered_calendar_keeps_its_meaning_until_the_suggested_command_is_run()
     assert_eq!(time_off(&office), ["bob 2041-01-14T00:00:00Z"]);
     assert!(!office.run("pd check || true").contains("calendar HR"));
 }
+
+#[test]
+fn doubtful_events_leave_everyone_on_call_and_are_reported() {
+    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+    office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC; done");
+    let import = format!("pd calendar import {} --name leave --user bob --user cleo", provider.url());
+    provider.reply_with(Reply::Status(404));
+    has(&office.ends(1, &format!("{import} --dry-run")), &["404"]);
+    provider.reply_with(Reply::Text("<html>Sign in</html>"));
+    has(&office.ends(1, &format!("{import} --dry-run")), &["this is a web page"]);
+
+    provider.reply_with(feed![
+        ("bob - AL", "14", "15"),
+        ("Yara - AL", "15", "16"),
+        ("Annie OOO", "16", "17")
+    ]);
+    has(
+        &office.run(&format!("{import} --dry-run")),
+        &["with 1 event", "unmatched names: Annie (1 event); Yara (1 event)"],
+    );
+
+    // A refresh that takes an event away from everyone is what an upgrade from 0.4.0 looks like.
+    provider.reply_with(feed![("Company holiday", "16", "17")]);
+    office.run(&import);
+    assert_eq!(time_off(&office).len(), 2);
+    provider.reply_with(feed![("Annie OOO", "16", "17")]);
+    for _ in 0..2 {
+        let downloads = provider.requests().len();
+        office.wait(Duration::from_hours(1));
+        office.rig.wait_until("the refresh", LIMIT, || {
+            provider.requests().len() > downloads && time_off(&office).is_empty()
+        });
+    }
+    has(
+        &office.run("pd check || true"),
+        &["no longer take all of its users off call", "pd calendar set leave --people auto"],
+    );
+    office.run("pd calendar set leave --people auto --yes");
+    assert!(!office.run("pd check || true").contains("calendar leave"));
+
+    let choir = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:Choir\nDTSTART:20410114T180000Z\nDTEND:20410114T200000Z\nEND:VEVENT\nEND:VCALENDAR";
+    std::fs::write(office.rig.home().join("choir.ics"), choir).unwrap();
+    has(
+        &office.run("pd calendar import choir.ics --name choir --user bob"),
+        &["0 events", "add --events all"],
+    );
+    has(&office.run("pd calendar import choir.ics --name choir --user bob --events all"), &["1 event"]);
+
+    office.run(
+        "pd calendar import choir.ics --name everyone --all-users; pd user create dan@example.org --zone UTC",
+    );
+    has(&office.run("pd check || true"), &["calendar everyone: newer users whose time off is not read: 1"]);
+}

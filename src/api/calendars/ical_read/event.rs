@@ -358,7 +358,7 @@ fn occurrences(
     let mut firsts = BTreeSet::new();
     let (mut ended, mut endless) = (false, false);
     for (property, without) in [("EXRULE", true), ("RRULE", false)] {
-        for rule in event.all(property) {
+        for rule in event.all(property).filter(|rule| !rule.value.is_empty()) {
             let rule = Rule::read(rule.value)?;
             let end = rule.until.as_deref().map(|text| {
                 times::parse_until(text, local).ok_or_else(|| format!("has an invalid UNTIL: {text}"))

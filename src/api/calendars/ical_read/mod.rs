@@ -135,7 +135,7 @@ fn read_events(
     let around = file_context(&text, &zones, home, now);
     let mut found = FileAbsences::default();
     let mut understood = false;
-    let mut unread: Option<(String, String)> = None;
+    let mut unread: Option<String> = None;
     let mut all = Components::of(&text);
     let mut calendars = 0;
     for event in all.by_ref() {
@@ -180,7 +180,7 @@ fn read_events(
             Err(SkipReason::Unreadable(why)) => {
                 // The reason may quote a rule of any length.
                 let why: String = why.chars().take(REASON_MAX).collect();
-                unread.get_or_insert_with(|| (name(&event), why.clone()));
+                unread.get_or_insert_with(|| why.clone());
                 found.skip(name(&event), why);
             }
         }
@@ -188,8 +188,9 @@ fn read_events(
     if calendars == 0 && !text.lines().any(|line| line.eq_ignore_ascii_case("BEGIN:VCALENDAR")) {
         return Err(no_calendar(&text));
     }
-    if let Some((name, why)) = unread.filter(|_| !understood) {
-        return Err(format!("no readable events: event `{name}` {why}"));
+    if let Some(why) = unread.filter(|_| !understood) {
+        // Without its title, because every user can see why a refresh fails.
+        return Err(format!("no readable events: the first event {why}"));
     }
     found.is_truncated = all.cut_off;
     if found.is_truncated {

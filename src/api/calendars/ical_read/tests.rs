@@ -20,7 +20,7 @@ fn told(lines: &str) -> Vec<String> {
     let berlin = Zone::named("Europe/Berlin").unwrap();
     let found = match read(&calendar(lines), &berlin, NOW) {
         Ok(found) => found,
-        Err(error) => return vec![error.replace("no readable events: event `x`", "x")],
+        Err(error) => return vec![error.replace("no readable events: the first event", "x")],
     };
     let local = |at| berlin.civil(at).strftime("%Y-%m-%d %H:%M").to_string();
     let mut told: Vec<_> = found
@@ -277,7 +277,10 @@ fn one_event_that_cannot_be_read_spoils_no_other() {
         assert_eq!(found[0], "2027-05-01 00:00 to 2027-05-02 00:00", "{lines}");
         assert!(found.len() == 2 && found[1].contains(expected), "{found:?}");
         let error = read(&calendar(&bad), &Zone::utc(), NOW).unwrap_err();
-        assert!(error.starts_with("no readable events: event `"), "{error}");
+        assert!(
+            error.starts_with("no readable events: the first event ") && !error.contains("`odd`"),
+            "{error}"
+        );
         assert!(error.contains(expected), "{error}");
     }
     let cut = calendar(good).replace("END:VCALENDAR", "BEGIN:VEVENT\r\nDTSTART:20270601");
@@ -333,4 +336,20 @@ fn an_event_with_endless_lines_is_skipped_without_keeping_them() {
         assert!(event.properties.len() + event.parts.len() <= LINES_MAX);
         assert_eq!(told(&text), ["x has more than 20000 lines"]);
     }
+}
+
+#[test]
+fn escaped_zone_names_and_empty_rules_are_read() {
+    let name = r"(UTC+07:00) Bangkok\, Hanoi\, Jakarta";
+    let definition = format!(
+        "BEGIN:VTIMEZONE\nTZID:{name}\nBEGIN:STANDARD\nDTSTART:16010101T000000\nTZOFFSETFROM:+0700\nTZOFFSETTO:+0700\n\
+         RRULE:\nEND:STANDARD\nEND:VTIMEZONE"
+    );
+    for zone in [name.to_owned(), format!("\"{}\"", name.replace('\\', ""))] {
+        let times = format!("DTSTART;TZID={zone}:20270501T090000\nDTEND;TZID={zone}:20270501T170000");
+        let expected = ["2027-05-01 04:00 to 2027-05-01 12:00"];
+        assert_eq!(told(&format!("{definition}\nBEGIN:VEVENT\n{times}\nEND:VEVENT")), expected, "{zone}");
+        assert_eq!(event(&times), expected, "{zone}");
+    }
+    assert_eq!(event("DTSTART;VALUE=DATE:20270501\nRRULE:"), ["2027-05-01 00:00 to 2027-05-02 00:00"]);
 }

@@ -16,6 +16,7 @@ const YEARS_BEFORE: i64 = 2;
 const YEARS_AHEAD: i64 = 12;
 /// Maximum number of different zones that a file may define.
 const ZONES_MAX: usize = 1_000;
+const REGIONS: [&str; 7] = ["Europe", "Asia", "America", "Australia", "Africa", "Pacific", "Atlantic"];
 
 /// The zones that a file defines.
 #[derive(Debug, Default)]
@@ -43,7 +44,7 @@ impl Zones {
             None => None,
         };
         if let Some(zone) = zone {
-            let name = unquoted(described.value("TZID")).to_lowercase();
+            let name = key(described.value("TZID"));
             self.named.entry(name).or_default().insert(described.calendar.number, zone);
         }
     }
@@ -54,11 +55,19 @@ impl Zones {
         if name.is_empty() {
             return None;
         }
-        let described = self.named.get(&name.to_lowercase());
+        let described = self.named.get(&key(name));
         let own = described.and_then(|all| all.get(&calendar)).cloned();
         let elsewhere = || described.and_then(|all| all.values().next()).cloned();
-        own.or_else(|| iana(name)).or_else(|| windows(name)).or_else(elsewhere)
+        own.or_else(|| iana(name))
+            .or_else(|| windows(name))
+            .or_else(elsewhere)
+            .or_else(|| windows_display_name(name))
     }
+}
+
+/// Commas are escaped in a zone's definition, but not always where an event names it.
+fn key(name: &str) -> String {
+    unquoted(name).replace('\\', "").to_lowercase()
 }
 
 /// The file's own definition counts. For zones that IANA knows it is often incomplete or out of date, so there IANA's
@@ -87,6 +96,22 @@ fn windows(name: &str) -> Option<Zone> {
     Zone::named(known.tzdb_id())
 }
 
+/// `(UTC+07:00) Bangkok, Hanoi, Jakarta`: the first of its cities that has a zone with this standard offset.
+fn windows_display_name(name: &str) -> Option<Zone> {
+    let (prefix, cities) = name.split_once(')')?;
+    let typed = prefix.strip_prefix("(UTC").or(prefix.strip_prefix("(GMT"))?;
+    let standard = if typed.is_empty() { 0 } else { offset(typed)? };
+    // January and July 2025, one of which is in standard time.
+    let seasons = [1_735_732_800_000, 1_751_371_200_000].map(Timestamp::from_millis);
+    // This runs for each event, so the city is looked up directly instead of among all zones.
+    let in_region = |city: &str| {
+        let city = city.trim().replace(' ', "_");
+        REGIONS.iter().find_map(|region| Zone::named(&format!("{region}/{city}")))
+    };
+    let mut zones = cities.split([',', '\\']).take(10).filter_map(in_region);
+    zones.find(|zone| seasons.iter().map(|at| zone.offset(*at)).min() == Some(standard))
+}
+
 /// The zone as the file alone defines it.
 fn changing(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) -> Option<Zone> {
     let year = |ahead: i64| times::plus_days(Zone::utc().civil(now), 366 * ahead);
@@ -98,7 +123,7 @@ fn changing(described: &Component<'_>, now: Timestamp, work: &mut WorkBudget) ->
         let local = Zone::fixed(from)?;
         let first = times::parse_local(part.value("DTSTART"))?.at;
         let mut onsets = vec![first];
-        for rule in part.all("RRULE") {
+        for rule in part.all("RRULE").filter(|rule| !rule.value.is_empty()) {
             let rule = Rule::read(rule.value).ok()?;
             let end = rule.until.as_deref().and_then(|text| times::parse_until(text, &local));
             let until = end.unwrap_or(DateTime::MAX).min(year(YEARS_AHEAD));

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use jiff::civil::DateTime;
 use pd_base::kind::Kind;
+use pd_client::Client;
 use pd_client::names::shorten;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::feed::{CalendarUpdate, PreviewEvent, UnmatchedName};
+use pd_wire::rest::feed::{Calendar, CalendarPreview, CalendarUpdate, PreviewEvent, UnmatchedName};
 
 use super::options::FeedOptions;
 use crate::error::{CliError, Exit};
@@ -80,13 +81,41 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if preview.more > 0 {
         session.out.note(&format!("{} more not shown", count_of(preview.more, "event")));
     }
+    print_notes(session, &preview);
+    Ok(Exit::Ok)
+}
+
+/// Reads the feed as an import would, and returns the number of events that are time off.
+pub(super) async fn rehearse_import(
+    session: &mut Session,
+    client: &Client,
+    known: Option<&Calendar>,
+    request: &CalendarUpdate,
+) -> anyhow::Result<usize> {
+    let call = match known {
+        Some(known) => endpoints::PREVIEW_CALENDAR.send_to(&known.head.id, One(request.clone())),
+        None => endpoints::PREVIEW_NEW_CALENDAR.send(One(request.clone())),
+    };
+    let preview = super::patient(client).submit(call).await?.into_inner();
+    if preview.truncated && request.url.is_some() {
+        return Err(
+            CliError::failed("calendar.url: the download is incomplete: END:VCALENDAR is missing").into()
+        );
+    }
+    print_notes(session, &preview);
+    Ok(preview.events.iter().filter(|event| event.time_off).count())
+}
+
+fn print_notes(session: &mut Session, preview: &CalendarPreview) {
+    for warning in &preview.warnings {
+        session.out.note(&format!("{}: {}", Tone::Warning.paint("warning"), escape(warning)));
+    }
     if preview.truncated {
         session.out.note("the end of the file is missing, so there may be more events");
     }
     for line in describe_unmatched(&preview.unmatched, usize::MAX) {
         session.out.note(&line);
     }
-    Ok(Exit::Ok)
 }
 
 /// The event's dates as its user would see them. An all-day event is shown through its last day.

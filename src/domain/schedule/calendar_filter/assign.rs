@@ -1,8 +1,9 @@
 //! Decides whose time off an event is.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::is_out_of_office;
+use super::holidays::{FeedKind, is_unmistakable_holiday, resembles_holiday};
 use super::title::{self, Title, Word};
 use super::{
     CalendarEvent, Decision, Decisions, Directory, IgnoreReason, PeopleMode, TimeOffKind, vocabulary,
@@ -20,6 +21,8 @@ pub(super) struct Assigner<'a> {
     /// The calendar's users.
     pub(super) users: BTreeSet<UserId>,
     pub(super) mode: PeopleMode,
+    pub(super) is_for_all_users: bool,
+    pub(super) publisher: &'a str,
     pub(super) is_personal: bool,
     pub(super) has_appointments: bool,
 }
@@ -58,38 +61,122 @@ impl ClassifiedEvent<'_> {
     fn may_be_personal(&self) -> bool {
         self.kind.as_ref().is_ok_and(|kind| *kind != TimeOffKind::PublicHoliday)
     }
+
+    /// The `Yara` in `Yara - Study leave`.
+    fn leading_name(&self) -> Option<&[Word]> {
+        let first = self
+            .title
+            .segments
+            .first()
+            .filter(|_| self.title.segments.len() > 1 && !self.title.has_type_prefix)?;
+        let is_whole = matches!(title::possible_names(first)[..], [name] if name.len() == first.len());
+        (is_whole && first.len() <= 4).then_some(first)
+    }
+}
+
+/// What the events of a feed show about it as a whole.
+struct Feed {
+    names_people: bool,
+    kind: FeedKind,
+    /// Whether it is one person's everyday calendar.
+    is_personal: bool,
+    /// The names that its leave events start with.
+    people_on_leave: BTreeSet<String>,
 }
 
 impl Assigner<'_> {
     pub(super) fn assign(&self, events: &[ClassifiedEvent<'_>]) -> Decisions {
+        let feed = self.survey(events);
+        let decisions: Vec<Decision> = events
+            .iter()
+            .map(|classified| self.decide(classified, &feed).unwrap_or_else(Decision::Ignored))
+            .collect();
+        let has_individual = self.owner().is_none()
+            && decisions.iter().any(|decision| matches!(decision, Decision::Users(..)));
+        Decisions { events: decisions, names_people: feed.names_people || has_individual }
+    }
+
+    fn survey(&self, events: &[ClassifiedEvent<'_>]) -> Feed {
         let names_people = match self.mode {
             PeopleMode::Auto => self.names_people(events),
             PeopleMode::Named => true,
             PeopleMode::All => false,
         };
-        // People copy their leave into their colleagues' calendars.
-        let is_personal = self.is_personal || events.iter().any(ClassifiedEvent::is_announcement);
-        let may_name_others = names_people || (self.owner().is_some() && is_personal);
-        let decide = |classified: &ClassifiedEvent<'_>| match &classified.kind {
-            Err(reason) => Decision::Ignored(reason.clone()),
+        let time_off: Vec<&Title> =
+            events.iter().filter(|event| event.kind.is_ok()).map(|event| event.title).collect();
+        let has_observances = events.iter().any(|event| event.kind == Err(IgnoreReason::Observance));
+        let leave = events.iter().filter(|event| event.is_leave());
+        Feed {
+            names_people,
+            kind: FeedKind::of(self.publisher, &time_off, has_observances),
+            // People copy their leave into their colleagues' calendars.
+            is_personal: self.is_personal || events.iter().any(ClassifiedEvent::is_announcement),
+            people_on_leave: leave.filter_map(ClassifiedEvent::leading_name).map(title::as_typed).collect(),
+        }
+    }
+
+    fn decide(&self, classified: &ClassifiedEvent<'_>, feed: &Feed) -> Result<Decision, IgnoreReason> {
+        let kind = classified.kind.clone()?;
+        if self.mode == PeopleMode::All || self.is_everyones(classified, kind, feed) {
+            return Ok(Decision::Everyone(kind));
+        }
+        let users = self.whose(classified, feed.names_people);
+        let is_unlabeled =
+            matches!(kind, TimeOffKind::Unlabeled | TimeOffKind::Included | TimeOffKind::Unfiltered);
+        let may_be_holiday = is_unlabeled && (!feed.names_people || resembles_holiday(classified.title));
+        match users {
+            Err(IgnoreReason::UnknownName(_) | IgnoreReason::NoName) if may_be_holiday => {
+                Err(IgnoreReason::NotEveryones)
+            }
             // A bare name is time off, but `Ann Lee: Customer visit` says what else it is.
-            Ok(TimeOffKind::Unlabeled) if names_people && classified.has_remark() => {
-                Decision::Ignored(IgnoreReason::NotMarked)
+            Ok(_)
+                if kind == TimeOffKind::Unlabeled
+                    && classified.has_remark()
+                    && (feed.names_people || self.owner().is_none()) =>
+            {
+                Err(IgnoreReason::NotMarked)
             }
-            Ok(kind) if may_name_others && classified.may_be_personal() => {
-                match self.whose(classified, names_people).and_then(|users| self.listed(users)) {
-                    Ok(users) => Decision::Users(*kind, users),
-                    Err(reason) => Decision::Ignored(reason),
-                }
-            }
-            Ok(kind) => Decision::Everyone(*kind),
-        };
-        Decisions { events: events.iter().map(decide).collect(), names_people }
+            users => Ok(Decision::Users(kind, self.listed(users?)?)),
+        }
+    }
+
+    /// Whether the event applies to all of the calendar's users, whoever they are.
+    fn is_everyones(&self, classified: &ClassifiedEvent<'_>, kind: TimeOffKind, feed: &Feed) -> bool {
+        // `Ann - Public holiday` is a day that only Ann has off.
+        let starts_with_person = classified.leading_name().is_some_and(|name| {
+            !self.directory.named(name).is_empty() || feed.people_on_leave.contains(&title::as_typed(name))
+        });
+        if starts_with_person {
+            return false;
+        }
+        if kind == TimeOffKind::PublicHoliday {
+            return !classified.title.has(vocabulary::IN_LIEU);
+        }
+        if !classified.is_leave()
+            && !feed.is_personal
+            && self.mode == PeopleMode::Auto
+            && is_unmistakable_holiday(classified.title)
+        {
+            return true;
+        }
+        if self.owner().is_some() {
+            let may_name_other = classified.is_leave()
+                || (kind == TimeOffKind::Holiday && classified.leading_name().is_some());
+            return !feed.names_people && !feed.is_personal && !may_name_other;
+        }
+        if classified.is_leave() || kind == TimeOffKind::OutOfOffice {
+            return false;
+        }
+        if kind == TimeOffKind::Included && resembles_holiday(classified.title) {
+            return true;
+        }
+        !feed.names_people && feed.kind.has_holiday(classified.title)
     }
 
     /// The calendar's only user, who gets the events that name nobody.
     fn owner(&self) -> Option<UserId> {
-        self.users.first().copied().filter(|_| self.users.len() == 1 && self.mode == PeopleMode::Auto)
+        let has_one_user = self.users.len() == 1 && !self.is_for_all_users;
+        self.users.first().copied().filter(|_| has_one_user && self.mode == PeopleMode::Auto)
     }
 
     fn names_people(&self, events: &[ClassifiedEvent<'_>]) -> bool {
@@ -118,7 +205,7 @@ impl Assigner<'_> {
         }
         // In one person's calendar, a single `Vacation: New York` is more likely a place.
         let strangers_needed = if self.owner().is_some() { 2 } else { 1 };
-        strangers.len() >= strangers_needed || first_names * 2 > time_off
+        strangers.len() >= strangers_needed || first_names * 2 > time_off || has_name_column(events)
     }
 
     fn whose(
@@ -155,6 +242,14 @@ impl Assigner<'_> {
         if let Some(owner) = self.owner().filter(|_| is_out_of_office(event) && !names_people) {
             return Ok(vec![owner]);
         }
+        // An HR tool invites the person on leave, but a colleague invites whoever should know.
+        let colleague = event.organizer.as_ref().filter(|organizer| {
+            self.directory.with_email(organizer).is_none()
+                && !vocabulary::contains(&title::words(organizer), vocabulary::SHARED_MAILBOXES)
+        });
+        if let Some(colleague) = colleague.filter(|_| classified.is_leave() && !participants.is_empty()) {
+            return Err(IgnoreReason::UnknownName(colleague.clone()));
+        }
         match (&participants[..], sole_attendee(event), self.owner()) {
             ([user], ..) => Ok(vec![*user]),
             ([_, _, ..], ..) => Err(IgnoreReason::AmbiguousName(String::new(), participants)),
@@ -178,7 +273,10 @@ impl Assigner<'_> {
         }
         if self.owner().is_some() || !self.participants(classified).is_empty() {
             let is_generated = classified.title.has_amount() || classified.title.has_type_prefix;
-            return (name.starts_title && (classified.is_leave() || names_people))
+            let is_holiday = matches!(classified.kind, Ok(TimeOffKind::Holiday | TimeOffKind::PublicHoliday));
+            let is_set_apart = is_holiday && classified.leading_name().is_some();
+            return (classified.is_leave() && title::is_capitalized(&name.words[0]))
+                || (name.starts_title && (classified.is_leave() || is_set_apart || names_people))
                 || (names_people && (is_full_name || is_generated));
         }
         true
@@ -219,7 +317,12 @@ impl Assigner<'_> {
                 starts_title: index == 0 && std::ptr::eq(words.as_ptr(), segment.as_ptr()),
             });
             let names: Vec<Name<'e>> = names.collect();
-            if names.iter().any(Name::is_convincing) {
+            // In `Sick leave: Zed (Ann Lee)`, the name that stands alone is the absent person's.
+            let stands_alone = index > 0
+                && has_label
+                && !title.has_amount()
+                && matches!(&names[..], [name] if name.words.len() == segment.len() && title::is_capitalized(&name.words[0]));
+            if names.iter().any(Name::is_convincing) || stands_alone {
                 return names;
             }
             if fallback.is_empty() {
@@ -243,6 +346,23 @@ impl Assigner<'_> {
         let users: BTreeSet<UserId> = emails.filter_map(|email| self.directory.with_email(email)).collect();
         users.into_iter().collect()
     }
+}
+
+/// Whether most titles are like `Yara - Study` and `Zed - Study`: the same kind of event for different people.
+fn has_name_column(events: &[ClassifiedEvent<'_>]) -> bool {
+    let mut names_by_kind: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let mut count = 0;
+    for classified in events.iter().filter(|event| event.may_be_personal() && !resembles_holiday(event.title))
+    {
+        if let Some(name) = classified.leading_name() {
+            names_by_kind
+                .entry(title::as_typed(&classified.title.segments[1]))
+                .or_default()
+                .insert(title::as_typed(name));
+            count += 1;
+        }
+    }
+    count * 2 > events.len() && names_by_kind.values().any(|names| names.len() > 1)
 }
 
 fn sole_attendee(event: &CalendarEvent) -> Option<&str> {

@@ -1,5 +1,6 @@
 //! Decides whether an event is time off.
 
+use super::holidays::{is_local_holiday, resembles_holiday};
 use super::title::{Title, possible_names, words};
 use super::vocabulary::{self, Phrases};
 use super::{
@@ -75,13 +76,15 @@ impl<'a> Classifier<'a> {
         if event.title.trim_end().ends_with('?') {
             return Err(IgnoreReason::Tentative);
         }
-        if vocabulary::starts_with(&title.words, vocabulary::COVERING).is_some() {
+        if vocabulary::starts_with(&title.words, vocabulary::COVERING).is_some()
+            || is_about_other_leave(title)
+        {
             return Err(IgnoreReason::Meeting);
         }
         if is_observance(event) {
             return Err(IgnoreReason::Observance);
         }
-        if is_regional_holiday(event, title) {
+        if is_regional_holiday(event, title) || (!self.is_holiday_feed && is_local_holiday(title)) {
             return Err(IgnoreReason::RegionalHoliday);
         }
         let is_at_location =
@@ -93,7 +96,11 @@ impl<'a> Classifier<'a> {
         let label = label(event, title);
         match label {
             Some(kind) if is_out_of_office(event) => return Ok(kind),
-            Some(TimeOffKind::PublicHoliday) if !is_short => return Ok(TimeOffKind::PublicHoliday),
+            Some(TimeOffKind::PublicHoliday)
+                if !is_short && (self.is_holiday_feed || !title.has(vocabulary::WORK)) =>
+            {
+                return Ok(TimeOffKind::PublicHoliday);
+            }
             _ => {}
         }
         if title.has(vocabulary::WORK) || title.is_one_of(AVAILABILITY) || (is_short && is_booked(event)) {
@@ -140,6 +147,20 @@ fn is_leave(event: &CalendarEvent, title: &Title) -> bool {
     title.has(vocabulary::LEAVE)
         || title.is_one_of(vocabulary::LEAVE_IF_ALL_DAY)
         || (event.length == EventLength::Days && title.has(vocabulary::LEAVE_IF_ALL_DAY))
+}
+
+/// `Ann covers Bob's vacation` and `Ann's last day before PTO` are days on which Ann works.
+fn is_about_other_leave(title: &Title) -> bool {
+    let is_leave_at = |start: &usize| {
+        [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY]
+            .iter()
+            .any(|phrases| vocabulary::starts_with(&title.words[*start..], phrases).is_some())
+            || (title.words[*start] == "holiday"
+                && !title.has(vocabulary::PUBLIC_HOLIDAY)
+                && !resembles_holiday(title))
+    };
+    let first_leave = (0..title.words.len()).find(is_leave_at);
+    first_leave.is_some_and(|start| vocabulary::contains(&title.words[..start], vocabulary::NOT_OWN_LEAVE))
 }
 
 pub(super) fn is_out_of_office(event: &CalendarEvent) -> bool {

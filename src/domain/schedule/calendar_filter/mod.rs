@@ -1,11 +1,13 @@
 //! Decides which events of a calendar feed are time off, and whose.
 //!
 //! Feeds mix time off with meetings, birthdays and observances, and a company feed holds everyone's leave. An event takes
-//! a user off call only if it is time off (`classify`) and it is theirs (`assign`). In doubt, the user stays on call.
+//! a user off call only if it is time off (`classify`) and it is theirs (`assign`) or everyone's (`holidays`). In
+//! doubt, the user stays on call.
 
 mod assign;
 mod classify;
 mod directory;
+mod holidays;
 #[cfg(test)]
 mod tests;
 mod title;
@@ -46,12 +48,25 @@ pub struct CalendarFilter {
     /// Whether each refresh adds new users to the calendar.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub all_users: bool,
+    /// Whether a file was read with [`PeopleMode::Auto`] by 0.5.0 or later. 0.4.0 gave events that it could not assign
+    /// to everyone, and a file cannot be read again. From format 8.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_read_strictly: bool,
 }
 
 impl CalendarFilter {
     /// The behavior of calendars that have no filter because an earlier release imported them.
     pub fn unfiltered() -> Self {
         Self { events: EventMode::All, people: PeopleMode::All, ..Self::default() }
+    }
+
+    /// Whether the time off that this filter selects shows nothing about a feed's titles that `other` does not show.
+    pub fn reveals_no_more_than(&self, other: &Self) -> bool {
+        let has_same_terms =
+            self.include == other.include && self.exclude == other.exclude && self.only == other.only;
+        has_same_terms
+            && self.aliases == other.aliases
+            && (self.events == other.events || self.events == EventMode::Auto)
     }
 
     /// # Errors
@@ -81,7 +96,7 @@ pub enum EventMode {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PeopleMode {
-    /// `Named` if the feed names people, and `All` otherwise.
+    /// Like `Named`, but holidays apply to all users, and a calendar's only user gets the events that name nobody.
     #[default]
     Auto,
     /// An event applies to the user that it names.
@@ -172,6 +187,8 @@ pub enum IgnoreReason {
     /// It says nothing either way, in a feed that also has meetings or marks its time off.
     NotMarked,
     NoName,
+    /// It names no user, and is not clearly a holiday for everyone.
+    NotEveryones,
     UnknownName(String),
     AmbiguousName(String, Vec<UserId>),
     /// It belongs to users that the calendar does not apply to.
@@ -194,6 +211,14 @@ pub struct Decisions {
     pub names_people: bool,
 }
 
+/// Whether a title speaks of time off.
+pub fn is_leave_title(title: &str) -> bool {
+    let title = Title::parse(title);
+    [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]
+        .iter()
+        .any(|phrases| title.has(phrases))
+}
+
 /// Decides each event of a feed for a calendar with these `users`. Names are looked up among all users in `directory`, so
 /// that a colleague's leave is never mistaken for a listed user's.
 pub fn decide(
@@ -214,6 +239,8 @@ pub fn decide(
         directory: &directory.with_aliases(&filter.aliases),
         users: users.iter().copied().collect(),
         mode: filter.people,
+        is_for_all_users: filter.all_users,
+        publisher: &feed.publisher,
         is_personal: classifier.is_personal,
         has_appointments: classifier.has_appointments,
     };

@@ -165,7 +165,7 @@ fn only_out_of_office_counts_in_a_personal_calendar() {
         (shown(ShowAs::Busy, hour("Busy")), "Meeting"),
         (shown(ShowAs::Busy, day("Busy")), "Meeting"),
         (shown(ShowAs::Busy, hour("Vacation policy")), "Meeting"),
-        (shown(ShowAs::Busy, day("Release freeze")), "NotMarked"),
+        (shown(ShowAs::Busy, day("Release 2.0")), "NotMarked"),
         (shown(ShowAs::OutOfOffice, hour("Away")), "Ann Lee"),
         (shown(ShowAs::OutOfOffice, day("New York")), "Ann Lee"),
         (shown(ShowAs::OutOfOffice, day("WFH")), "WorkingElsewhere"),
@@ -226,4 +226,77 @@ fn filters_override_the_automatic_decisions() {
     check(&CalendarFilter::unfiltered(), EVERYONE, &cases);
     let named = CalendarFilter { people: PeopleMode::Named, ..auto() };
     check(&named, ANN, &[(day("Vacation"), "NoName")]);
+}
+
+#[test]
+fn leave_never_takes_everyone_off_call() {
+    for cases in [
+        &[("Ann - AL", "Ann Lee"), ("Yara - AL", "unknown Yara")][..],
+        &[("Annie OOO", "unknown Annie")],
+        &[("Ann AL", "Ann Lee")],
+        &[("Ann (A/L)", "Ann Lee")],
+        &[("Zed Unknown - Holiday", "unknown Zed Unknown")],
+        &[("Yara - Study", "unknown Yara"), ("Zed - Study", "unknown Zed")],
+        &[("Ann - Public holiday", "Ann Lee")],
+        &[("Yara - Vacation", "unknown Yara"), ("Yara - Bank holiday", "unknown Yara")],
+    ] {
+        let cases: Vec<_> = cases.iter().map(|(title, expected)| (day(title), *expected)).collect();
+        check(&auto(), EVERYONE, &cases);
+        check(&auto(), ANN, &cases);
+    }
+    for (title, expected) in [
+        ("Vacation", "NoName"),
+        ("Holiday", "NoName"),
+        ("Yara", "NotEveryones"),
+        ("Yara Half Day", "NotEveryones"),
+    ] {
+        check(&auto(), EVERYONE, &[(day(title), expected)]);
+        check(&CalendarFilter { all_users: true, ..auto() }, ANN, &[(day(title), expected)]);
+    }
+    let all_events = CalendarFilter { events: EventMode::All, ..auto() };
+    check(&all_events, EVERYONE, &[(hour("Yara dentist"), "NotEveryones")]);
+}
+
+#[test]
+fn a_holiday_is_everyones_only_if_its_title_or_its_feed_shows_it() {
+    let titles = ["Christmas Day", "Founders Day", "Karfreitag", "Matariki"];
+    let everyones = |publisher: &str, titles: &[&str]| {
+        let feed = FeedContent {
+            publisher: publisher.to_owned(),
+            events: titles.iter().copied().map(day).collect(),
+        };
+        let decisions = decide(&feed, &auto(), &Directory::default(), &[id(0), id(1)]).events;
+        decisions.iter().filter(|decision| matches!(decision, Decision::Everyone(_))).count()
+    };
+    assert_eq!(everyones("Holidays in New Zealand", &titles), 4);
+    assert_eq!(everyones("NZ holidays", &titles), 4);
+    assert_eq!(everyones("Team holidays", &titles), 3);
+    assert_eq!(everyones("", &titles), 3);
+    assert_eq!(everyones("Holidays", &["Yara", "Zed", "Yara Christmas", "Boxing Day"]), 1);
+}
+
+#[test]
+fn a_user_who_is_only_mentioned_stays_on_call() {
+    for (event, expected) in [
+        (day("Ann covers Bob's vacation"), "Meeting"),
+        (day("Ann for Bob (holiday)"), "Meeting"),
+        (day("Ann's last day before PTO"), "Meeting"),
+        (day("Holiday cover: Bob"), "Meeting"),
+        (day("Sick leave: Zed (manager: Ann Lee)"), "unknown Zed"),
+        (day("Sick leave: Zed (Ann Lee)"), "unknown Zed"),
+        (day("Zed OOO, approved by Ann Lee"), "unknown Zed"),
+        (day("Urlaub Zed"), "unknown Zed"),
+        (invited("OOO: Zed", "ann", &[]), "unknown Zed"),
+        (invited("Out of office", "zed", &["ann"]), "unknown zed@example.org"),
+        (day("Vacation for Ann"), "Ann Lee"),
+        (day("Medical leave: Ann Lee"), "Ann Lee"),
+        (day("Company holiday party"), "Meeting"),
+        (day("Company Holiday - India"), "RegionalHoliday"),
+        (day("Berlin office closed"), "RegionalHoliday"),
+        (day("Company Holiday - Australia Day"), "everyone"),
+    ] {
+        check(&auto(), EVERYONE, &[(event.clone(), expected)]);
+        check(&auto(), ANN, &[(event, expected)]);
+    }
+    check(&auto(), EVERYONE, &[(day("Ann Lee - Vacation"), "Ann Lee"), (day("Christmas Day"), "everyone")]);
 }

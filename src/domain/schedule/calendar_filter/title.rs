@@ -39,11 +39,12 @@ impl AsRef<str> for Word {
 
 impl Title {
     pub(super) fn parse(text: &str) -> Self {
+        let text = expand_leave_code(text);
         let separated = text.replace(" - ", "|").replace('&', " & ");
         let segments = separated.split(['(', ')', '[', ']', ':', '|', ';', '–', '—', '½']).map(split_words);
         Self {
             segments: segments.filter(|segment| !segment.is_empty()).collect(),
-            words: words(text),
+            words: words(&text),
             has_type_prefix: text.trim_start().starts_with('['),
         }
     }
@@ -64,6 +65,17 @@ impl Title {
     pub(super) fn has_amount(&self) -> bool {
         let [.., number, unit] = &self.words[..] else { return false };
         self.segments.len() > 1 && is_number(number) && ["day", "days", "hour", "hours"].contains(&&**unit)
+    }
+}
+
+/// Spells out the end of `Ann - AL` and `Ann (A/L)`.
+fn expand_leave_code(text: &str) -> String {
+    let text = text.replace("A/L", "AL");
+    let trimmed = text.trim_end_matches([')', ']', ' ']);
+    let before = vocabulary::LEAVE_CODES.iter().find_map(|code| trimmed.strip_suffix(code));
+    match before.filter(|before| !before.ends_with(char::is_alphanumeric)) {
+        Some(before) => format!("{before}annual leave"),
+        None => text,
     }
 }
 
@@ -90,9 +102,12 @@ pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
     names
 }
 
+pub(super) fn is_capitalized(word: &Word) -> bool {
+    word.typed.starts_with(char::is_uppercase)
+}
+
 /// Whether these words look like a first and a last name.
 pub(super) fn is_full_name(name: &[Word]) -> bool {
-    let is_capitalized = |word: &Word| word.typed.starts_with(char::is_uppercase);
     let [first, .., last] = name else { return false };
     name.len() <= 5 && is_capitalized(first) && is_capitalized(last)
 }

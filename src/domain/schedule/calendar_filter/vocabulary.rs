@@ -12,14 +12,21 @@ pub(super) const LEAVE: Phrases = &[
     "zeitausgleich",
 ];
 
+/// Abbreviations that mean leave at the end of a title. They count only in capitals, because Al is a name too.
+pub(super) const LEAVE_CODES: Phrases = &["AL", "LSL", "RDO"];
+
 /// These mean leave on an all-day event, but also occur in "Leave for the airport" and "Drop off the car".
-pub(super) const LEAVE_IF_ALL_DAY: Phrases = &["leave", "away", "off", "out", "frei"];
+pub(super) const LEAVE_IF_ALL_DAY: Phrases = &["leave", "away", "off", "out", "unavailable", "frei"];
 
 #[rustfmt::skip]
 pub(super) const PUBLIC_HOLIDAY: Phrases = &[
     "public holiday", "public holidays", "bank holiday", "company holiday", "company holidays", "national holiday",
-    "federal holiday", "office closed", "feiertag", "jour ferie",
+    "federal holiday", "office closed", "company shutdown", "company day off", "feiertag", "betriebsferien",
+    "betriebsurlaub", "jour ferie",
 ];
+
+/// A day that one person takes instead of a public holiday.
+pub(super) const IN_LIEU: Phrases = &["in lieu", "toil"];
 
 pub(super) const HOLIDAY: Phrases = &["holiday", "holidays", "feiertage"];
 
@@ -34,7 +41,8 @@ pub(super) const WORK: Phrases = &[
     "meeting", "standup", "sync", "planning", "review", "interview", "workshop", "training", "conference", "offsite",
     "off site", "away day", "business trip", "dienstreise", "party", "deadline", "reminder", "handover", "handoff",
     "hand off", "kick off", "sign off", "cut off", "roll out", "on call", "probation", "start date", "end date",
-    "bereitschaft", "rufbereitschaft", "back from", "urlaubssperre",
+    "bereitschaft", "rufbereitschaft", "back from", "urlaubssperre", "freeze", "holiday cover", "vacation cover",
+    "leave cover", "urlaubsvertretung",
 ];
 
 /// HR tools put the state of a request into the title.
@@ -63,14 +71,48 @@ pub(super) const FILLER: Phrases = &[
     "approved", "bezahlter", "unbezahlter",
 ];
 
+/// Words in the email address of a tool or a department.
+pub(super) const SHARED_MAILBOXES: Phrases = &[
+    "hr",
+    "people",
+    "calendar",
+    "noreply",
+    "no reply",
+    "leave",
+    "absence",
+    "timeoff",
+    "notifications",
+    "admin",
+    "system",
+];
+
 pub(super) const CONJUNCTIONS: Phrases = &["and", "und", "&", "+"];
 
 /// What follows is a place or a companion.
 pub(super) const PREPOSITIONS: Phrases = &["in", "to", "at", "with", "until"];
 
-/// From here on, a title names the person who stands in.
-pub(super) const STAND_IN: Phrases =
-    &["cover", "covers", "covering", "covered", "backup", "contact", "ask", "vertretung"];
+/// Between a name and a word for leave, these show that the leave is someone else's, or is on other days.
+pub(super) const NOT_OWN_LEAVE: Phrases = &[
+    "cover", "covers", "covering", "backup", "vertritt", "for", "before", "after", "returns", "approve",
+    "approves",
+];
+
+/// From here on, a title names the person who stands in, or who approved the leave.
+pub(super) const STAND_IN: Phrases = &[
+    "cover",
+    "covers",
+    "covering",
+    "covered",
+    "backup",
+    "contact",
+    "ask",
+    "vertretung",
+    "manager",
+    "approver",
+    "by",
+    "deputy",
+    "delegate",
+];
 
 /// The number of words in the first of these phrases that `words` starts with.
 pub(super) fn starts_with<W: AsRef<str>>(words: &[W], phrases: Phrases) -> Option<usize> {

@@ -1,161 +1,20 @@
-//! Who can see keys and private data, and what others see instead.
-//!
-//! A hidden value is shown as `(hidden PXXXXXX)`, with the id of the object that it belongs to. Sending that text back
-//! leaves the value unchanged.
+//! Finds keys and integration addresses in any text, and replaces them with placeholders.
 
-use std::collections::BTreeSet;
+use std::borrow::Cow;
 use std::ops::Range;
-use std::sync::OnceLock;
 
 use pd_base::integration::key_of_grafana_oncall;
-use pd_base::time::Timestamp;
-use url::Url;
 
-use super::access::Access;
-use super::id::{HeartbeatId, IntegrationId, ObjectId, UserId};
-use super::incidents::oncall::{OnCallQuery, on_call_entries};
-use super::incidents::state::State;
-use super::schedule::Span;
-use super::service::RoutingKey;
-use super::user::{ContactMethod, User};
-
-/// Kinds of data that not everybody can see.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum PrivateData {
-    /// The key of an integration or a heartbeat, or the mail address of an integration: whoever has it can resolve incidents.
-    Key,
-    /// The address of a webhook or a device, which is often a credential.
-    Credential,
-    /// A telephone number, or an e-mail address other than the user's main one.
-    Contact,
-}
-
-/// Relation of a viewer to the owner of the data.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Relation {
-    SameUser,
-    /// On call together now, in an account that shows such users each other's contact data.
-    Colleague,
-    Other,
-}
-
-/// Whether a viewer with this access can see the data. There are no other conditions.
-pub fn is_visible(what: PrivateData, access: Access, relation: Relation) -> bool {
-    match what {
-        PrivateData::Key => access >= Access::Configure,
-        PrivateData::Credential => access >= Access::Administer || relation == Relation::SameUser,
-        PrivateData::Contact => access >= Access::Administer || relation != Relation::Other,
-    }
-}
-
-/// How the address of a contact method is protected; `None`: it is public.
-pub(crate) fn contact_privacy(user: &User, method: &ContactMethod) -> Option<PrivateData> {
-    // Everybody sees a user's main e-mail address.
-    method.channel.spec().privacy.filter(|_| method.address.fingerprint != user.email.fingerprint)
-}
-
-/// A user or token that views other users' data.
-#[derive(Debug)]
-pub struct Viewer<'a> {
-    access: Access,
-    user: Option<UserId>,
-    /// State and time for finding colleagues, if they can see each other's contact data.
-    on_call: Option<(&'a State, Timestamp)>,
-    colleagues: OnceLock<BTreeSet<UserId>>,
-}
-
-impl<'a> Viewer<'a> {
-    /// A viewer with this access, as this user. With `on_call`, users who are on call together at that time can see
-    /// each other's contact data.
-    pub fn new(access: Access, user: Option<UserId>, on_call: Option<(&'a State, Timestamp)>) -> Self {
-        Self { access, user, on_call, colleagues: OnceLock::new() }
-    }
-
-    /// A viewer without a user, who can only read.
-    pub fn anonymous() -> Self {
-        Self::new(Access::Observe, None, None)
-    }
-
-    /// The address of a contact method as the viewer may see it; `plain` is the unsealed address.
-    pub fn address(&self, user: &User, method: &ContactMethod, plain: String) -> String {
-        match contact_privacy(user, method) {
-            Some(what) if !self.sees(what, user.id) => address_placeholder(method, &plain),
-            _ => plain,
-        }
-    }
-
-    /// The address of an object that subscribes to events, as the viewer may see it.
-    pub fn subscriber_address(&self, id: ObjectId, plain: String) -> String {
-        let is_visible = is_visible(PrivateData::Key, self.access, Relation::Other);
-        if is_visible { plain } else { url_placeholder(&plain, id) }
-    }
-
-    fn sees(&self, what: PrivateData, owner: UserId) -> bool {
-        let relation = if self.user == Some(owner) { Relation::SameUser } else { Relation::Other };
-        // Who is on call is computed only where it makes a difference.
-        is_visible(what, self.access, relation)
-            || is_visible(what, self.access, Relation::Colleague) && self.colleagues().contains(&owner)
-    }
-
-    fn colleagues(&self) -> &BTreeSet<UserId> {
-        self.colleagues.get_or_init(|| match (self.user, self.on_call) {
-            (Some(user), Some((state, now))) => colleagues(state, user, now),
-            _ => BTreeSet::new(),
-        })
-    }
-}
-
-/// Users who are on call by the same escalation policies as this user at this time.
-fn colleagues(state: &State, user: UserId, now: Timestamp) -> BTreeSet<UserId> {
-    let range = Span { start: now, end: now };
-    let wanted =
-        |users, policies| OnCallQuery { users, policies, schedules: Vec::new(), range, first_only: false };
-    let policies: BTreeSet<_> =
-        on_call_entries(state, &wanted(vec![user], Vec::new())).into_iter().map(|it| it.policy).collect();
-    if policies.is_empty() {
-        // An empty list would match all policies.
-        return BTreeSet::new();
-    }
-    let all = on_call_entries(state, &wanted(Vec::new(), policies.into_iter().collect()));
-    all.into_iter().map(|it| it.user).collect()
-}
-
-/// Shown instead of a value that belongs to the object with this id.
-pub fn placeholder(id: ObjectId) -> String {
-    format!("{PLACEHOLDER_START}{id})")
-}
-
-const PLACEHOLDER_START: &str = "(hidden ";
-
-/// Shown instead of the address of a contact method: the origin of a URL, without the parts that may be credentials.
-pub fn address_placeholder(method: &ContactMethod, plain: &str) -> String {
-    url_placeholder(plain, method.id.object_id())
-}
-
-fn url_placeholder(plain: &str, id: ObjectId) -> String {
-    let url = Url::parse(plain.trim()).ok();
-    let origin = url.map(|url| url.origin()).filter(url::Origin::is_tuple);
-    origin.map_or_else(
-        || placeholder(id),
-        |origin| format!("{}/{}", origin.ascii_serialization(), placeholder(id)),
-    )
-}
-
-/// The object whose value a placeholder stands for; `None`: the text is no placeholder.
-pub fn placeholder_id(text: &str) -> Option<ObjectId> {
-    let (_, id) = text.trim().strip_suffix(')')?.rsplit_once(PLACEHOLDER_START)?;
-    id.parse().ok()
-}
-
-pub fn key_of(state: &State, id: ObjectId) -> Option<RoutingKey> {
-    let integration = state.integration(IntegrationId::from(id));
-    let heartbeat = || state.heartbeats.get(&HeartbeatId::from(id)).map(|it| it.key);
-    integration.map(|(_, it)| it.routing_key).or_else(heartbeat)
-}
+use super::placeholder;
+use crate::id::ObjectId;
+use crate::incidents::state::State;
+use crate::service::RoutingKey;
 
 const KEY_LEN: usize = 32;
 /// Grafana OnCall's keys are shorter, and senders go on using them as they are.
 const SHORT_KEY_LEN: usize = 25;
+/// Less of a key is of no use, and could be the end of any word.
+const CUT_KEY_LEN_MIN: usize = 12;
 /// Of the part of a mail address before the `@`, and of a key with hyphens in it.
 const SPELLING_MAX: usize = 64;
 /// Number of texts in one answer that are looked up directly. Only for more is a filter built, which reads every key of
@@ -171,7 +30,15 @@ pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
     // Addresses come first, since one may contain a key.
     let without_addresses = with_placeholders(text, find_addresses(state, text));
     let text = without_addresses.as_deref().unwrap_or(text);
-    with_placeholders(text, find_keys(state, text)).or(without_addresses)
+    let without_whole_keys = with_placeholders(text, find_keys(state, text));
+    let text = without_whole_keys.as_deref().unwrap_or(text);
+    with_placeholders(text, find_cut_keys(state, text)).or(without_whole_keys).or(without_addresses)
+}
+
+/// [`hide_keys`] for a string.
+pub fn without_keys<'t>(state: &State, text: &'t str) -> Cow<'t, str> {
+    hide_keys(state, text.as_bytes())
+        .map_or(Cow::Borrowed(text), |hidden| String::from_utf8_lossy(&hidden).into_owned().into())
 }
 
 fn with_placeholders(text: &[u8], found: Found) -> Option<Vec<u8>> {
@@ -222,13 +89,37 @@ fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
             _ => return None,
         }
         if [SHORT_KEY_LEN, KEY_LEN].contains(&key.len()) {
-            let owner = key_owner(state, key_of_grafana_oncall(&key).parse().ok()?);
+            let owner_of = |key: &str| key_owner(state, key_of_grafana_oncall(key).parse().ok()?);
+            let owner = owner_of(&key).or_else(|| owner_of(&key.to_ascii_lowercase()));
             if owner.is_some() || key.len() == KEY_LEN {
                 return owner.map(|id| (length, id));
             }
         }
     }
     None
+}
+
+/// A long title is cut with an ellipsis, which can leave nearly all of a key.
+fn find_cut_keys(state: &State, text: &[u8]) -> Found {
+    let Ok(text) = std::str::from_utf8(text) else { return Found::new() };
+    let cut_key = |(end, _): (usize, &str)| {
+        let word = text.as_bytes()[..end]
+            .iter()
+            .rev()
+            .take(KEY_LEN - 1)
+            .take_while(|byte| byte.is_ascii_alphanumeric());
+        (CUT_KEY_LEN_MIN..=word.count()).rev().find_map(|length| {
+            let start = &text[end - length..end];
+            // `0` sorts before all other characters of a key.
+            let lowest: RoutingKey = format!("{start:0<KEY_LEN$}").parse().ok()?;
+            let routing_key = state.routing_keys.range(lowest..).next().map(|(key, _)| *key);
+            let heartbeat_key = state.heartbeat_keys.range(lowest..).next().map(|(key, _)| *key);
+            let key =
+                routing_key.into_iter().chain(heartbeat_key).find(|key| key.as_str().starts_with(start))?;
+            Some((end - length..end, key_owner(state, key)?))
+        })
+    };
+    text.match_indices('…').filter_map(cut_key).collect()
 }
 
 fn key_owner(state: &State, key: RoutingKey) -> Option<ObjectId> {
@@ -313,7 +204,8 @@ impl KeyFilter {
 
     fn place(text: &[u8]) -> (usize, u64) {
         let first = text.iter().filter(|byte| **byte != b'-').take(8);
-        let folded = first.fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(*byte));
+        let folded =
+            first.fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(byte.to_ascii_lowercase()));
         let bit = folded.wrapping_mul(0x9E37_79B9) as usize >> 16;
         (bit / 64, 1 << (bit % 64))
     }
@@ -324,48 +216,6 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail")]
 
     use super::*;
-    use Access::{Administer, Configure, Observe, Respond};
-    use Relation::{Colleague, Other, SameUser};
-
-    #[test]
-    fn who_sees_what() {
-        for (what, access, sees) in [
-            // The user, a colleague on call, anybody else.
-            (PrivateData::Key, Observe, [false, false, false]),
-            (PrivateData::Key, Respond, [false, false, false]),
-            (PrivateData::Key, Configure, [true, true, true]),
-            (PrivateData::Key, Administer, [true, true, true]),
-            (PrivateData::Credential, Observe, [true, false, false]),
-            (PrivateData::Credential, Respond, [true, false, false]),
-            (PrivateData::Credential, Configure, [true, false, false]),
-            (PrivateData::Credential, Administer, [true, true, true]),
-            (PrivateData::Contact, Observe, [true, true, false]),
-            (PrivateData::Contact, Respond, [true, true, false]),
-            (PrivateData::Contact, Configure, [true, true, false]),
-            (PrivateData::Contact, Administer, [true, true, true]),
-        ] {
-            let seen = [SameUser, Colleague, Other].map(|relation| is_visible(what, access, relation));
-            assert_eq!(seen, sees, "{what:?} {access:?}");
-        }
-    }
-
-    #[test]
-    fn of_a_url_only_where_it_leads_is_shown() {
-        let id: ObjectId = "PABC123".parse().unwrap();
-        for (plain, shown) in [
-            ("https://hooks.example.org/T0/B0/secret", "https://hooks.example.org/(hidden PABC123)"),
-            ("https://ann:secret@Example.org:8443?k=secret", "https://example.org:8443/(hidden PABC123)"),
-            (r"https:\\example.org\secret", "https://example.org/(hidden PABC123)"),
-            ("token:secret", "(hidden PABC123)"),
-            ("secret", "(hidden PABC123)"),
-        ] {
-            assert_eq!(url_placeholder(plain, id), shown);
-            assert_eq!(placeholder_id(shown), Some(id), "{shown}");
-        }
-        for value in ["", "+49 151 1", "https://example.org/(hidden)", "(hidden PABC123) x", "(hidden x)"] {
-            assert_eq!(placeholder_id(value), None, "{value}");
-        }
-    }
 
     #[test]
     fn keys_are_hidden_wherever_they_stand() {
@@ -373,12 +223,10 @@ mod tests {
         let beat = RoutingKey::from_random([0x5c; 16]);
         let id = |text: &str| text.parse::<ObjectId>().unwrap();
         let mut state = State::default();
-        let owner = (
-            super::super::id::ServiceId::from(id("PSERV01")),
-            super::super::id::IntegrationId::from(id("PINT001")),
-        );
+        let owner =
+            (crate::id::ServiceId::from(id("PSERV01")), crate::id::IntegrationId::from(id("PINT001")));
         state.routing_keys.insert(key, owner);
-        state.heartbeat_keys.insert(beat, super::super::id::HeartbeatId::from(id("PBEAT01")));
+        state.heartbeat_keys.insert(beat, crate::id::HeartbeatId::from(id("PBEAT01")));
         let without =
             |text: &str| hide_keys(&state, text.as_bytes()).map(|text| String::from_utf8(text).unwrap());
         for (text, shown) in [
@@ -389,6 +237,11 @@ mod tests {
                 "curl https://pd/heartbeat/(hidden PBEAT01)/fail",
             ),
             (format!("%2F{key}é"), "%2F(hidden PINT001)é"),
+            (key.as_str().to_uppercase(), "(hidden PINT001)"),
+            (
+                format!("xx {}… {}…", &key.as_str()[..31], &beat.as_str()[..12]),
+                "xx (hidden PINT001)… (hidden PBEAT01)…",
+            ),
         ] {
             assert_eq!(without(&text).as_deref(), Some(shown));
         }

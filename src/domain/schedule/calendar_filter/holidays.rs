@@ -1,0 +1,133 @@
+//! Recognizes the events that are clearly a holiday for everyone.
+
+use pd_base::zone::Zone;
+
+use super::title::{Title, Word, words};
+use super::vocabulary::{self, Phrases};
+
+/// A title needs one of these to be the name of a well-known holiday.
+#[rustfmt::skip]
+const NAMES: Phrases = &[
+    "new year", "new years", "christmas", "xmas", "boxing", "easter", "good friday", "thanksgiving", "independence", "labor",
+    "labour", "memorial", "veterans", "presidents", "juneteenth", "columbus", "martin luther king", "mlk", "may day",
+    "ascension", "pentecost", "whit", "epiphany", "assumption", "all saints", "corpus christi", "national day", "canada day",
+    "australia day", "anzac", "king birthday", "queen birthday", "st patrick", "st stephen", "diwali", "holi", "eid",
+    "neujahr", "neujahrstag", "heilige drei konige", "karfreitag", "ostern", "ostersonntag", "ostermontag", "tag der arbeit",
+    "maifeiertag", "himmelfahrt", "pfingsten", "pfingstsonntag", "pfingstmontag", "fronleichnam", "deutschen einheit",
+    "reformationstag", "allerheiligen", "heiligabend", "weihnachten", "weihnachtstag", "weihnachtsfeiertag", "silvester",
+    "jour de l an", "paques", "pentecote", "toussaint", "noel", "fete du travail", "fete nationale", "ano nuevo", "navidad",
+];
+/// The other words that such a name may have.
+#[rustfmt::skip]
+const QUALIFIERS: Phrases = &[
+    "day", "eve", "after", "observed", "substitute", "monday", "sunday", "saturday", "second", "jr", "lunar", "chinese", "al",
+    "fitr", "adha", "christi", "maria", "erster", "zweiter", "tag der", "lundi de",
+];
+/// `Founders Day` may be a holiday, but a day of one of these kinds is one person's.
+const PERSONAL_DAYS: Phrases =
+    &["half", "full", "personal", "flex", "study", "moving", "wedding", "duvet", "wellness"];
+
+#[rustfmt::skip]
+const HOLIDAY_PUBLISHERS: Phrases = &[
+    "public holidays", "bank holidays", "national holidays", "federal holidays", "company holidays", "holidays in", "feiertage",
+    "jours feries", "festivos", "feriados", "feestdagen", "festivita", "helgdagar", "helligdage",
+];
+/// In British English, `Team holidays` is a leave calendar.
+const LEAVE_PUBLISHERS: Phrases = &["team", "staff", "employee", "employees", "leave", "absences", "who out"];
+
+/// Countries and regions with many offices. Cities are found among the time zones.
+#[rustfmt::skip]
+const PLACES: Phrases = &[
+    "only", "us", "usa", "uk", "emea", "apac", "latam", "united states", "united kingdom", "england", "scotland", "wales",
+    "ireland", "germany", "bavaria", "bayern", "austria", "switzerland", "france", "spain", "portugal", "italy", "netherlands",
+    "belgium", "poland", "romania", "ukraine", "sweden", "norway", "denmark", "finland", "israel", "india", "china", "japan",
+    "korea", "philippines", "australia", "new zealand", "canada", "mexico", "brazil", "argentina", "new york", "san francisco",
+    "munich", "bangalore",
+];
+const ZONE_REGIONS: [&str; 5] = ["Europe", "America", "Asia", "Australia", "Africa"];
+
+/// Whether a holiday is for one place, as `Company holiday - India` and `Berlin office closed` are.
+pub(super) fn is_local_holiday(title: &Title) -> bool {
+    let is_city = |word: &Word| {
+        ZONE_REGIONS.iter().any(|region| Zone::named(&format!("{region}/{}", word.as_ref())).is_some())
+    };
+    let is_place = |segment: &Vec<Word>| {
+        !is_named_day(segment) && (vocabulary::contains(segment, PLACES) || segment.iter().any(is_city))
+    };
+    title.has(vocabulary::PUBLIC_HOLIDAY) && title.segments.iter().any(is_place)
+}
+
+/// How sure it is that the unlabeled events of a feed are holidays for everyone.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum FeedKind {
+    /// The feed says that it lists public holidays.
+    Holidays,
+    /// Most of its titles look like holidays, but others may be names.
+    MostlyHolidays,
+    Other,
+}
+
+impl FeedKind {
+    /// `titles` are those of the events that may be time off. Google's holiday feeds have observances in any language.
+    pub(super) fn of(publisher: &str, titles: &[&Title], has_observances: bool) -> Self {
+        let publisher = words(publisher);
+        let is_about = |phrases| vocabulary::contains(&publisher, phrases);
+        let is_mostly_holidays =
+            titles.iter().filter(|title| resembles_holiday(title)).count() * 2 > titles.len();
+        let says_holidays =
+            is_about(HOLIDAY_PUBLISHERS) || (is_about(vocabulary::HOLIDAY) && is_mostly_holidays);
+        if has_observances || (says_holidays && !is_about(LEAVE_PUBLISHERS) && !is_about(vocabulary::LEAVE)) {
+            Self::Holidays
+        } else if is_mostly_holidays {
+            Self::MostlyHolidays
+        } else {
+            Self::Other
+        }
+    }
+
+    pub(super) fn has_holiday(self, title: &Title) -> bool {
+        match self {
+            // `Zed Stone - Holiday` is one person's in any feed.
+            Self::Holidays => {
+                resembles_holiday(title)
+                    || title.segments.len() < 2
+                    || !title.has_segment(vocabulary::HOLIDAY)
+            }
+            Self::MostlyHolidays => resembles_holiday(title),
+            Self::Other => is_holiday_name(&title.words),
+        }
+    }
+}
+
+/// Whether a part of the title is a well-known holiday, or has the form of `Founders Day`.
+pub(super) fn resembles_holiday(title: &Title) -> bool {
+    title.has(vocabulary::PUBLIC_HOLIDAY)
+        || (!title.has_amount() && title.segments.iter().any(|segment| is_named_day(segment)))
+}
+
+/// Whether the title is a holiday in any feed. `Easter` and `Noel` alone could be someone's time off.
+pub(super) fn is_unmistakable_holiday(title: &Title) -> bool {
+    title.words.len() > 1 && is_holiday_name(&title.words)
+}
+
+fn is_named_day(segment: &[Word]) -> bool {
+    let ends_with_day = matches!(segment, [_, .., last] if last.as_ref() == "day");
+    is_holiday_name(segment) || (ends_with_day && !vocabulary::contains(segment, PERSONAL_DAYS))
+}
+
+/// Whether all of the words belong to the name of a well-known holiday.
+fn is_holiday_name<W: AsRef<str>>(mut words: &[W]) -> bool {
+    let mut has_name = false;
+    while let Some(first) = words.first() {
+        let name = vocabulary::starts_with(words, NAMES);
+        let is_number = first.as_ref().starts_with(|first: char| first.is_ascii_digit());
+        let Some(length) =
+            name.or_else(|| vocabulary::starts_with(words, QUALIFIERS)).or(is_number.then_some(1))
+        else {
+            return false;
+        };
+        has_name |= name.is_some();
+        words = &words[length..];
+    }
+    has_name
+}
