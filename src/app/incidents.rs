@@ -11,6 +11,7 @@ use pd_domain::id::{IncidentNumber, ObjectId, TeamId};
 use pd_domain::incident::Incident;
 use pd_domain::incidents::state::OpenCount;
 use pd_domain::involvement::OwnIncidents;
+use pd_domain::privacy::without_keys;
 use pd_store::archive::{self, Sort};
 use serde::Deserialize;
 
@@ -157,8 +158,9 @@ fn matcher<'a>(visit: &'a Visit, wanted: &'a Wanted) -> impl Fn(&View<'_>, &Inci
             let priority = level().map(|level| format!("P{level}")).unwrap_or_default();
             let service = view.name(incident.service);
             let who = assignee_names(view, incident);
-            let text =
-                format!("#{} {priority} {} {service} {who}", incident.number, incident.title).to_lowercase();
+            // A search must not reveal a hidden key, one character at a time.
+            let title = without_keys(view.state, &incident.title);
+            let text = format!("#{} {priority} {title} {service} {who}", incident.number).to_lowercase();
             words.split_whitespace().all(|word| text.contains(word))
         };
         is_theirs

@@ -12,7 +12,7 @@ use pd_domain::event::ellipsis;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Agent, ClosedIncident, Incident, ResolveReason, Status};
 use pd_domain::incidents::state::State;
-use pd_domain::privacy::Viewer;
+use pd_domain::privacy::{Viewer, without_keys};
 use pd_domain::user::User;
 
 use crate::deps::Deps;
@@ -134,7 +134,10 @@ pub(super) async fn lines(deps: &Deps, user: &Arc<User>, incidents: &Listed) -> 
                 let incident = found.incident();
                 let view = reader.view(deps, &state, found.closed());
                 let status = view.map(|view| reader.status(&view, incident)).unwrap_or_default();
-                format!("#{number} {}: {status}", ellipsis(&incident.title, TITLE_CHARS_MAX))
+                format!(
+                    "#{number} {}: {status}",
+                    ellipsis(&without_keys(&state, &incident.title), TITLE_CHARS_MAX)
+                )
             }
             Err(why) => format!("#{number} {why}"),
         });

@@ -103,6 +103,7 @@ async fn compose_and_send(
                 if claim.contact.channel.spec().has_details {
                     events.add_to(message.about_mut(), &*deps.clock).await;
                 }
+                message.hide_keys(&(deps.incidents)());
                 send(&message, claim, deps, transport).await
             }
             None => {

@@ -17,6 +17,7 @@ mod notices;
 pub mod preview;
 pub mod recent_events;
 mod recipient;
+mod redaction;
 pub(crate) mod send_capacity;
 pub mod sender;
 pub mod stage;

@@ -54,6 +54,8 @@ impl Previewer {
         }
         let wants_short = method.is_some_and(|method| method.send_short_email);
         let to = Addressee { wants_short, ..Addressee::of_user(user, String::new()) };
-        Some(Message { token, ..context.message(to, MessageKind::Incidents(about), now) })
+        let mut message = Message { token, ..context.message(to, MessageKind::Incidents(about), now) };
+        message.hide_keys(state);
+        Some(message)
     }
 }

@@ -117,6 +117,7 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
             (Some(provider), Some(sent)) => match message(deps, state, sent) {
                 Some(mut message) => {
                     deps.events.add_to(message.about_mut(), &*deps.clock).await;
+                    message.hide_keys(state);
                     provider.update(&key.1, &message).await
                 }
                 None => Updated::Finally,

@@ -72,7 +72,9 @@ impl Messenger {
             .ok_or("user not found")?;
         let kind = write(&to.zone);
         let context = MessageContext { keyring: &self.keyring, links: &self.links };
-        Ok(Message { id: Some(id), ..context.message(to, kind, self.clock.now()) })
+        let mut message = Message { id: Some(id), ..context.message(to, kind, self.clock.now()) };
+        message.hide_keys(state);
+        Ok(message)
     }
 
     /// Never repeats a message that may have been delivered.
