@@ -282,3 +282,8 @@ fn doors_are_read() {
         serde_json::from_str::<DoorRegistration>(&line).unwrap();
     }
 }
+
+#[test]
+fn the_privacy_fields_of_format_8_are_read_and_written_unchanged() {
+    assert_eq!(read_facts::<Fact>(&["8/privacy-incidents.jsonl"], &JournalName::incidents()).len(), 3);
+}

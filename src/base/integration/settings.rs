@@ -32,6 +32,8 @@ pub struct Settings {
     pub templates: Option<Templates>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub responders: Option<NamedResponders>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<KeyScope>,
 }
 
 impl Settings {
@@ -48,6 +50,7 @@ impl Settings {
             email_accepts: self.email_accepts.or(old.email_accepts),
             templates: self.templates.or(old.templates),
             responders: self.responders.or(old.responders),
+            scope: self.scope.or(old.scope),
         }
     }
 
@@ -66,6 +69,17 @@ pub enum NamedResponders {
     Instead,
     Also,
     Ignored,
+}
+
+/// The alerts and heartbeats that the key of an Opsgenie integration can read and change: those of `all` Opsgenie
+/// integrations (the default), those of its service's `team`, or only its `own`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum KeyScope {
+    #[default]
+    All,
+    Team,
+    Own,
 }
 
 /// Determines which emails open an incident.

@@ -241,7 +241,7 @@ fn read_settings(path: &Path) -> anyhow::Result<Settings> {
     let invalid = |error| {
         CliError::usage(
             format!("{}: {error}", path.display()),
-            "see docs/guides/integrations/webhooks.md for examples",
+            "see the guide for this kind of integration in docs/guides/integrations/",
         )
     };
     Ok(toml::from_str(&file_or_stdin(path)?).map_err(invalid)?)

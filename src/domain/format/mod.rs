@@ -25,6 +25,7 @@ use crate::command::{Operation, Rejection, ServiceChange};
 use crate::desired::{Deletion, Desired, DesiredTarget};
 use crate::incidents::state::StoredObject;
 use crate::policy::Target;
+use crate::service::IntegrationSetup;
 
 /// The format of data that has no `FormatEnabled` fact.
 pub const FIRST: u16 = 1;
@@ -82,6 +83,8 @@ impl Operation {
             Self::Answer { operations, .. } => {
                 operations.iter().map(Self::min_format).fold(PREVIOUS, u16::max)
             }
+            Self::CreateIntegration { integration, .. } if has_key_scope(&integration.setup) => FORMAT_8,
+            Self::UpdateIntegration { setup, .. } if has_key_scope(setup) => FORMAT_8,
             Self::RecordActivity(activity) if activity.needs_format_7() => FORMAT_7,
             Self::RevokeDevices { .. } | Self::UnlinkIdentity { .. } => FORMAT_7,
             Self::AddDependencies(_) | Self::RemoveDependencies(_) | Self::ChangeTags(_) => FORMAT_7,
@@ -213,6 +216,11 @@ impl Desired {
     /// As [`Operation::min_format`].
     pub(crate) fn min_format(&self) -> u16 {
         match self {
+            Self::Service(service)
+                if service.integrations.iter().flatten().any(|new| has_key_scope(&new.setup)) =>
+            {
+                FORMAT_8
+            }
             Self::TeamParent { .. } | Self::Dependencies { .. } | Self::Shifts { .. } => FORMAT_7,
             Self::Service(service) if changes_orchestration(&service.change) => FORMAT_7,
             Self::Service(service)
@@ -258,6 +266,10 @@ fn format_of_fields(object: &StoredObject) -> u16 {
         StoredObject::TeamChannel(channel) if !channel.handoffs.is_empty() => FORMAT_7,
         _ => PREVIOUS,
     }
+}
+
+fn has_key_scope(setup: &IntegrationSetup) -> bool {
+    setup.settings.as_ref().is_some_and(|settings| settings.scope.is_some())
 }
 
 fn changes_orchestration(change: &ServiceChange) -> bool {

@@ -9,6 +9,7 @@ pub mod fact;
 pub mod input;
 pub mod moved_shifts;
 pub mod oncall;
+mod shared_alerts;
 pub mod snapshot;
 pub mod state;
 pub mod table;

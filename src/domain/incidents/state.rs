@@ -383,24 +383,6 @@ impl State {
         Some((incident, incident.alerts.get(at.index as usize)?))
     }
 
-    /// Where an alert is after all merges, if its integration is one of those that share their keys.
-    pub fn shared_alert(&self, at: AlertPosition) -> Option<AlertPosition> {
-        let moves = std::iter::successors(Some(at), |at| self.alert(*at)?.1.moved);
-        let at = moves.take(self.incidents.len()).last()?;
-        self.sharing_keys.contains(&self.alert(at)?.1.integration).then_some(at)
-    }
-
-    /// The open alert with this key: of the integration itself, or of one with which it shares its keys.
-    pub fn open_alert(&self, of: IntegrationId, key: &DedupKey) -> Option<AlertPosition> {
-        let others = self.sharing_keys.contains(&of).then_some(&self.sharing_keys).into_iter().flatten();
-        std::iter::once(&of).chain(others).find_map(|integration| {
-            let number = *self.open_alerts.get(&(*integration, key.clone()))?;
-            let is_it = |it: &Alert| it.is_open() && it.integration == *integration && it.dedup_key == *key;
-            let index = self.incidents.get(&number)?.alerts.iter().position(is_it)?;
-            Some(AlertPosition { number, index: u32::try_from(index).ok()? })
-        })
-    }
-
     /// The objects that get messages.
     pub fn subscribers(&self) -> impl Iterator<Item = (ObjectId, &dyn Subscriber)> {
         let webhooks = self.webhooks.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber));

@@ -18,7 +18,7 @@ use crate::json;
 /// The shortest window of a grouping by content that PagerDuty offers, in seconds.
 const WINDOW_MIN: u64 = 300;
 /// Settings of integrations that only `pd` has.
-const OWN_SETTINGS: [&str; 2] = ["templates", "responders"];
+const OWN_SETTINGS: [&str; 3] = ["templates", "responders", "scope"];
 
 /// What the ids of the source have become. Objects that are not carried over are missing.
 pub(super) struct Catalog {

@@ -182,3 +182,38 @@ fn heartbeats_are_pinged_by_name() {
     assert_eq!(Sender(&rig, KEY).send("DELETE /v2/heartbeats/night%20job", &Value::Null).status, 403);
     expect_arrivals(&rig, &["ping: typo", "heartbeat not found"]);
 }
+
+#[test]
+fn a_key_can_be_limited_to_its_own_alerts_or_its_teams() {
+    let rig = start();
+    let keys = ["1", "2", "3"].map(|digit| KEY.replace("cafe", &digit.repeat(4)));
+    let [own, team, colleague] = &keys;
+    let output = rig.shell(&format!(
+        "pd team create web; for name in shop cart; do pd policy create $name ann --team web; pd service create $name --policy $name; done
+         echo 'scope = \"own\"' > own.toml; echo 'scope = \"team\"' > team.toml
+         pd integration add shop opsgenie --name own --key {own} --settings own.toml
+         pd integration add shop opsgenie --name team --key {team} --settings team.toml
+         pd integration add cart opsgenie --key {colleague}
+         pd heartbeat create backup --service default --period 1h"
+    ));
+    assert!(output.status.success(), "{output:?}");
+    let elsewhere = Sender(&rig, KEY).done("POST", "", json!({"message": "elsewhere", "alias": "a"}));
+    Sender(&rig, colleague).done("POST", "", json!({"message": "in the team", "alias": "b"}));
+    for (key, alerts, heartbeats) in [(KEY, 2, 1), (team, 1, 0), (own, 0, 0)] {
+        assert_eq!(Sender(&rig, key).get("alerts/count")["count"], alerts, "{key}");
+        assert_eq!(Sender(&rig, key).get("heartbeats")["heartbeats"].as_array().unwrap().len(), heartbeats);
+    }
+    for (key, path) in
+        [(team, "a/close?identifierType=alias"), (team, &format!("{elsewhere}/close")), (own, "b/close")]
+    {
+        assert_eq!(Sender(&rig, key).result("POST", path, json!({}))["success"], false, "{path}");
+    }
+    // An alias that is taken elsewhere must still page.
+    Sender(&rig, own).done("POST", "", json!({"message": "own", "alias": "a"}));
+    Sender(&rig, team).done("POST", "b/close", json!({}));
+    Sender(&rig, own).done("POST", "", json!({"message": "own too", "alias": "c"}));
+    Sender(&rig, KEY).done("POST", "", json!({"message": "unlimited", "alias": "c"}));
+    assert_eq!(Sender(&rig, own).send("GET /v2/heartbeats/backup/ping", &Value::Null).status, 403);
+    let open = ["triggered own", "triggered own too", "triggered unlimited"];
+    expect_incidents(&rig, &[&["triggered elsewhere", "resolved in the team"][..], &open].concat());
+}

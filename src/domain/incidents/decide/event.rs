@@ -71,7 +71,7 @@ fn route(
         Some(named) => {
             let is_open =
                 |at: &AlertPosition| draft.state.alert(*at).is_some_and(|(_, alert)| alert.is_open());
-            draft.state.shared_alert(named).filter(is_open)
+            draft.state.shared_alert(integration, named).filter(is_open)
         }
         None => draft.state.open_alert(integration, &judged.dedup_key).or_else(|| {
             // The rule may not have rewritten the trigger's key; then the alert has the sender's key.

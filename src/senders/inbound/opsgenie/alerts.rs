@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::StatusCode;
 use pd_domain::incident::{Agent, Alert, AlertPosition, Incident, LogEntry, LogEntryKind, Status};
 use pd_domain::incidents::state::State;
-use pd_domain::privacy::hide_keys;
+use pd_domain::privacy::{hide_keys, without_keys};
 use pd_pipeline::door::lenient;
 use pd_pipeline::ingest::RejectReason;
 use serde_json::{Map, Value, json};
@@ -162,7 +162,9 @@ impl Request<'_> {
     async fn search<'s>(&self, state: &'s State) -> Result<Vec<Found<'s>>, RejectReason> {
         let terms = search::parse(&self.field("query")).map_err(wrong_field)?;
         let mut all: Vec<_> = state.incidents.values().flat_map(Found::all_of).collect();
-        all.retain(|it| it.alert.moved.is_none() && state.sharing_keys.contains(&it.alert.integration));
+        all.retain(|found| {
+            found.alert.moved.is_none() && state.may_share(self.integration.id, found.incident, found.alert)
+        });
         let mut tags = Vec::new();
         for term in &terms {
             match term {
@@ -172,7 +174,9 @@ impl Request<'_> {
                     all.retain(|it| self.priority_name(it.incident.priority).eq_ignore_ascii_case(name))
                 }
                 Term::Alias(alias) => all.retain(|it| it.alert.dedup_key == lenient::dedup_key(alias)),
-                Term::Text(text) => all.retain(|it| it.message().to_lowercase().contains(text)),
+                Term::Text(text) => {
+                    all.retain(|it| without_keys(state, it.message()).to_lowercase().contains(text))
+                }
                 Term::Tag(tag) => tags.push(tag),
             }
         }

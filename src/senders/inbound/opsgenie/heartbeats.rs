@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use pd_domain::heartbeat::{Health, Heartbeat, PingKind};
+use pd_domain::incidents::state::State;
 use pd_pipeline::door::PingHead;
 use pd_pipeline::ingest::{Origin, RejectReason};
 use serde_json::{Value, json};
@@ -11,14 +12,23 @@ use super::{Answer, Request, data, not_found};
 impl Request<'_> {
     pub(super) async fn heartbeat(&self, origin: Origin) -> Answer {
         let (intake, name) = (self.inbound.intake(), self.path.id.as_str());
+        let is_in_scope =
+            |state: &State, heartbeat: &Heartbeat| state.may_ping(self.integration.id, heartbeat);
+        let find = |state: &State| {
+            state.heartbeats.with_name(name).find(|heartbeat| is_in_scope(state, heartbeat)).cloned()
+        };
         match (self.method, name, self.path.action.as_str()) {
             (_, _, "ping") => {
-                match intake.look_up(|state| state.heartbeats.with_name(name).next().map(|it| it.key)).await?
-                {
+                match intake.look_up(|state| find(state).map(|heartbeat| heartbeat.key)).await? {
                     Some(key) => {
                         intake
                             .store_ping(key, PingHead { kind: PingKind::Success, made_at: None }, b"")
                             .await?
+                    }
+                    None if intake.state().heartbeats.with_name(name).next().is_some() => {
+                        let error =
+                            "the heartbeat is outside the scope of this key: use a key of its service";
+                        return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
                     }
                     // Opsgenie does not tell the sender either, and a job must not fail over it.
                     None => {
@@ -29,11 +39,13 @@ impl Request<'_> {
                 Ok((StatusCode::ACCEPTED, json!({"result": "PONG - Heartbeat received"})))
             }
             ("GET", "", _) => {
-                let all: Value = self.decided_state().await?.heartbeats.values().map(|it| show(it)).collect();
+                let state = self.decided_state().await?;
+                let all = state.heartbeats.values().filter(|heartbeat| is_in_scope(&state, heartbeat));
+                let all: Value = all.map(|heartbeat| show(heartbeat)).collect();
                 data(json!({"heartbeats": all}))
             }
             ("GET", _, "") => {
-                let found = self.decided_state().await?.heartbeats.with_name(name).next().map(|it| show(it));
+                let found = find(&*self.decided_state().await?).map(|heartbeat| show(&heartbeat));
                 data(found.ok_or_else(|| not_found("Heartbeat does not exist"))?)
             }
             _ => Err(RejectReason::invalid(

@@ -56,7 +56,7 @@ impl Request<'_> {
         let at = self
             .position()?
             .or_else(|| state.open_alert(self.integration.id, &lenient::dedup_key(&self.path.id)));
-        Ok(at.and_then(|at| state.shared_alert(at)))
+        Ok(at.and_then(|at| state.shared_alert(self.integration.id, at)))
     }
 }
 

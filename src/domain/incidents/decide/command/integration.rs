@@ -142,11 +142,12 @@ fn save(
 fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), Rejection> {
     let (mut errors, kind) = (Errors::default(), new.sender());
     errors.required_text("name", &new.name, LABEL_MAX);
-    let for_mail = Settings { templates: None, responders: None, ..(*new.settings).clone() };
+    let for_mail = Settings { templates: None, responders: None, scope: None, ..(*new.settings).clone() };
     for (is_fine, what, kinds) in [
         (for_mail.is_empty() || kind == IntegrationKind::Email, "email settings", "email"),
         (new.settings.templates.is_none() || kind == IntegrationKind::Webhook, "templates", "webhook"),
         (new.settings.responders.is_none() || kind == IntegrationKind::Opsgenie, "responders", "opsgenie"),
+        (new.settings.scope.is_none() || kind == IntegrationKind::Opsgenie, "scopes", "opsgenie"),
         (new.secret.is_none() || kind.can_sign(), "secrets", "grafana, sentry or github"),
     ] {
         errors.unless(is_fine, || format!("{what} apply only to {kinds} integrations, not {}", kind.name()));
