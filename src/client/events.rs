@@ -7,8 +7,9 @@ use pd_wire::{endpoints, param};
 use serde_json::Value;
 
 use super::error::Error;
-use super::http::{Client, Request};
+use super::http::Client;
 use super::names::{self, NameMatch};
+use super::request::Request;
 use super::typed::Typed;
 
 /// The field of an event that names its service, until the service's routing key is looked up.

@@ -10,12 +10,12 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, FROM, USER_AGENT};
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
-use pd_wire::endpoint::Call;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value};
+use serde_json::Value;
 use url::Url;
 
 use super::error::Error;
+use super::request::Request;
 use super::response::{BodyError, connection_error, read_body, retry_after, root_cause};
 use super::saved::SavedResponses;
 use super::target::{ServerKind, Target};
@@ -32,96 +32,6 @@ pub struct Timeouts {
     pub attempt: Duration,
     /// Of all attempts together; none begins later.
     pub total: Duration,
-}
-
-/// An untyped request. Requests to `pd` are made from a [`Call`]; only other APIs and `pd api` build one from a path.
-#[derive(Clone, Debug)]
-pub struct Request {
-    pub method: Method,
-    /// Begins with a slash; may have a query.
-    pub path: String,
-    /// Further query parameters.
-    pub query: Vec<(String, String)>,
-    /// JSON.
-    pub body: Option<Value>,
-    /// Whether the request may be sent twice without a further effect.
-    pub repeatable: bool,
-    /// Idempotency key, which makes a command repeatable: the server executes it once.
-    pub key: Option<String>,
-    /// The same in all attempts to send an event: `pd` accepts it once, other servers ignore the id.
-    pub event_id: Option<String>,
-    /// Whether to send the token; events need none.
-    pub with_token: bool,
-    /// Whether only `pd` has the endpoint.
-    pub is_extension: bool,
-    /// Query parameters that only `pd` understands; they are not sent to PagerDuty.
-    pub pd_query: Vec<(String, String)>,
-}
-
-impl Request {
-    /// A GET request, which is repeatable.
-    pub fn get(path: impl Into<String>) -> Self {
-        Self {
-            method: Method::GET,
-            path: path.into(),
-            query: Vec::new(),
-            body: None,
-            repeatable: true,
-            key: None,
-            event_id: None,
-            with_token: true,
-            is_extension: false,
-            pd_query: Vec::new(),
-        }
-    }
-
-    /// A command, which is sent once unless it gets a key.
-    pub fn command(method: Method, path: impl Into<String>, body: Value) -> Self {
-        Self { method, body: Some(body), repeatable: false, ..Self::get(path) }
-    }
-
-    /// Adds a query parameter.
-    pub fn with(mut self, name: &str, value: impl Into<String>) -> Self {
-        self.query.push((name.to_owned(), value.into()));
-        self
-    }
-
-    /// Adds a query parameter that is not sent to PagerDuty, which does not know it.
-    pub fn with_pd_only(mut self, name: &str, value: impl Into<String>) -> Self {
-        self.pd_query.push((name.to_owned(), value.into()));
-        self
-    }
-
-    /// Adds an idempotency key, which makes the request repeatable.
-    pub fn with_key(mut self, key: String) -> Self {
-        self.key = Some(key);
-        self.repeatable = true;
-        self
-    }
-}
-
-impl<R> From<&Call<R>> for Request {
-    fn from(call: &Call<R>) -> Self {
-        let method: Method = call.route.method.parse().expect("endpoints declare standard methods");
-        let query = |is_extension: bool| {
-            let wanted = call.query.iter().filter(|(param, _)| param.is_extension == is_extension);
-            wanted.map(|(param, value)| (param.name.to_owned(), value.clone())).collect()
-        };
-        let is_read = method == Method::GET;
-        Self {
-            method,
-            path: call.path.clone(),
-            query: query(false),
-            // Some proxies reject a POST without a body.
-            body: call.body.clone().or_else(|| (!is_read).then(|| Value::Object(Map::new()))),
-            repeatable: call.route.is_repeatable || call.key.is_some(),
-            key: call.key.clone(),
-            event_id: None,
-            with_token: !call.route.is_public,
-            is_extension: call.route.is_extension,
-            pd_query: query(true),
-        }
-    }
 }
 
 /// A successful response.
@@ -166,6 +76,7 @@ pub struct Client {
     clock: SharedClock,
     ids: SharedIds,
     saved: Option<Arc<SavedResponses>>,
+    grafana_url: Option<Url>,
     warnings: Arc<ResponseWarnings>,
 }
 
@@ -202,7 +113,16 @@ impl Client {
             builder = builder.tls_backend_preconfigured(bare);
         }
         let http = builder.build().map_err(|error| Error::Setup(root_cause(&error)))?;
-        Ok(Self { http, target, patience, clock, ids, saved: None, warnings: Arc::default() })
+        Ok(Self {
+            http,
+            target,
+            patience,
+            clock,
+            ids,
+            saved: None,
+            grafana_url: None,
+            warnings: Arc::default(),
+        })
     }
 
     pub fn target(&self) -> &Target {
@@ -220,6 +140,11 @@ impl Client {
     /// For a client that only reads: it asks for nothing that is saved, and saves what it gets.
     pub fn with_saved(self, saved: Arc<SavedResponses>) -> Self {
         Self { saved: Some(saved), ..self }
+    }
+
+    /// Grafana OnCall checks a service account's token with the Grafana at this URL.
+    pub fn with_grafana_url(self, url: Option<&Url>) -> Self {
+        Self { grafana_url: url.cloned(), ..self }
     }
 
     /// A new key for a command or an event: 32 hexadecimal digits.
@@ -375,6 +300,9 @@ impl Client {
         } else {
             call.header(ACCEPT, "application/vnd.pagerduty+json;version=2")
         };
+        if let Some(url) = &self.grafana_url {
+            call = call.header("X-Grafana-URL", url.as_str());
+        }
         if !request.query.is_empty() {
             call = call.query(&request.query);
         }

@@ -20,6 +20,7 @@ mod http;
 pub mod incidents;
 pub mod names;
 mod private_file;
+mod request;
 mod response;
 pub mod saved;
 pub mod spool;
@@ -30,6 +31,7 @@ pub mod token;
 mod typed;
 
 pub use error::Error;
-pub use http::{Client, Request, Response, ResponseWarnings, Timeouts};
+pub use http::{Client, Response, ResponseWarnings, Timeouts};
+pub use request::Request;
 pub use target::{Secret, ServerKind, Target};
 pub use typed::{Listed, Typed};

@@ -12,7 +12,8 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::error::Error;
-use super::http::{Client, Request, Response};
+use super::http::{Client, Response};
+use super::request::Request;
 
 /// The API's limit.
 const PAGE_SIZE: usize = 100;

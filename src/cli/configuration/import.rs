@@ -106,7 +106,8 @@ struct Opsgenie {
 const GRAFANA_EXAMPLES: &str = "\
 Examples:
   $ pd import grafana-oncall --from https://oncall.example.org --from-token-file key.txt --dry-run
-  $ pd import grafana-oncall --from http://engine:8080 --from-token-file key.txt --database oncall.db";
+  $ pd import grafana-oncall --from http://engine:8080 --from-token-file key.txt --database oncall.db
+  $ pd import grafana-oncall --from https://oncall-prod-us-central-0.grafana.net/oncall --grafana-url https://acme.grafana.net";
 
 /// Import from a Grafana OnCall instance
 ///
@@ -123,6 +124,9 @@ struct GrafanaOncall {
     /// on round-robin steps.
     #[arg(long, value_name = "FILE")]
     database: Option<PathBuf>,
+    /// URL of the Grafana instance, which Grafana Cloud requires with a service account token (glsa_...)
+    #[arg(long, value_name = "URL", value_parser = contexts::url)]
+    grafana_url: Option<Url>,
     #[command(flatten)]
     options: Options,
 }
@@ -180,7 +184,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             )
             .await
         }
-        Command::GrafanaOncall(GrafanaOncall { from, database, options }) => {
+        Command::GrafanaOncall(GrafanaOncall { from, database, grafana_url, options }) => {
             let unreadable = |error| {
                 CliError::usage(
                     format!("--database: {error}"),
@@ -194,8 +198,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
                 options.source(from, Some(ServerKind::GrafanaOncall), "GRAFANA_ONCALL_TOKEN")?,
                 options,
                 async |source, now, progress| {
+                    let source = source.clone().with_grafana_url(grafana_url.as_ref());
                     Ok(grafana_oncall::translate(
-                        &grafana_oncall::fetch(source, now, progress).await?,
+                        &grafana_oncall::fetch(&source, now, progress).await?,
                         database.as_ref(),
                         now,
                     ))
@@ -248,6 +253,8 @@ async fn import(
         .and_then(|dirs| SavedResponses::open(&dirs.state.join("import"), &from, session.now()).ok())
         .map(Arc::new);
     let urls = from.display_urls();
+    let is_service_account = from.token.as_ref().is_some_and(|token| token.reveal().starts_with("glsa_"));
+    let more_to_check = if is_service_account { ", and name your Grafana with --grafana-url" } else { "" };
     let (mut source, mut began) = (
         session.client_with(
             from,
@@ -272,7 +279,7 @@ async fn import(
         Ok(account) => deliver(session, account, &options, began).await,
         Err(pd_client::Error::Auth { message, .. }) => Err(CliError::auth(
             format!("{urls} rejected the API key: {message}"),
-            format!("check the key in {key_place}, its permissions, and the URL in --from"),
+            format!("check the key in {key_place}, its permissions, and the URL in --from{more_to_check}"),
         )
         .into()),
         Err(error) => Err(error.into()),

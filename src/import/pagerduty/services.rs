@@ -210,6 +210,11 @@ fn integration(
     let name = given["name"].as_str().or(given["summary"].as_str()).unwrap_or("Events").to_owned();
     // Another `pd` has its own IDs for some vendors, but the same names.
     let vendor = ["id", "summary"].iter().find_map(|field| Vendor::named(given["vendor"][field].as_str()?));
+    if let Some(unknown) =
+        given["vendor"]["summary"].as_str().or(given["vendor"]["id"].as_str()).filter(|_| vendor.is_none())
+    {
+        out.note(&what, &format!("the vendor `{unknown}` of integration `{name}`, which pd does not know; test the alert source"));
+    }
     let vendor_type = vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name());
     let vendor = vendor.map(|vendor| vendor.name.to_owned());
     let is_mail = given["integration_email"].is_string();

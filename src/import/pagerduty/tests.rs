@@ -119,6 +119,7 @@ fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
             json!({"type": "least_busy"});
         it.services[0]["response_play"] = reference("play", "response_play");
         it.services[0]["addons"] = json!([]);
+        it.services[0]["integrations"][0]["vendor"] = json!({"id": "PUNKNOW", "summary": "Acme Monitor"});
         it.services[1]["integrations"][0]["type"] = json!("pingdom_inbound_integration");
         it.services[1]["rules"] = json!([{"actions": {"suppress": {"value": true}}}]);
         it.teams = vec![json!({"id": "T", "name": "secret", "default_role": "none"})];
@@ -134,6 +135,7 @@ fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
             "users with the unsupported field `quiet_hours`",
             "`escalation_rules.escalation_rule_assignment_strategy.type`",
             "services with the unsupported field `response_play",
+            "the vendor `Acme Monitor` of integration `Events`",
             "the payload format of `Events` (pingdom_inbound_integration)",
             "legacy service event rules (pd pages for their alerts): `db`",
             "team `secret`: its private visibility",

@@ -262,3 +262,14 @@ fn an_integration_for_mail_keeps_its_address() {
         "db@example.org"
     );
 }
+
+#[test]
+fn grafana_cloud_gets_the_url_of_the_grafana_that_issued_the_token() {
+    let (rig, engine) = (start(), pd_kit::doubles::http::Server::start());
+    engine.reply_with(pd_kit::doubles::http::Reply::Status(403));
+    let command =
+        format!("echo glsa_x | pd import grafana-oncall --from {} --from-token-file -", engine.url());
+    has(&ends(&rig, 4, &command), &["--grafana-url"]);
+    ends(&rig, 4, &format!("{command} --grafana-url https://acme.grafana.example"));
+    assert_eq!(engine.requests().last().unwrap().header("x-grafana-url"), "https://acme.grafana.example/");
+}
