@@ -144,16 +144,40 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
         }
     }
     notes.extend(cx.policy_warnings(&state)?);
+    notes.extend(time_zone_warnings(&cx.state, &state));
     let unnamed = unnamed
         .into_iter()
         .map(|it| UnmanagedObject { kind: it.kind.to_owned(), name: it.name.clone() })
         .collect();
     let digest = as_code::digest(&changes);
+    let former_users = former_users(cx, &state);
     Ok(DryRun {
-        plan: Plan { digest, applied: false, changes, effects: effects.moves, unnamed, notes },
+        plan: Plan { digest, applied: false, changes, effects: effects.moves, unnamed, notes, former_users },
         desired: wanted,
         state,
     })
+}
+
+/// `EST` is a valid zone, but rarely the one that is meant.
+fn time_zone_warnings(before: &State, after: &State) -> Vec<String> {
+    let changed = after
+        .users
+        .values()
+        .filter(|user| before.users.get(&user.id).is_none_or(|old| old.time_zone != user.time_zone));
+    let warnings = changed.filter_map(|user| {
+        let error = pd_base::address::regional_time_zone(&user.time_zone).err()?;
+        Some(format!("{} has the time zone {}, but {}; {}", user.name, user.time_zone, error.why, error.cure))
+    });
+    warnings.collect()
+}
+
+/// The addresses of the users that only `after` has, but who had an account before.
+fn former_users(cx: &RequestContext, after: &State) -> Vec<String> {
+    let deleted: BTreeSet<&str> =
+        cx.state.sign_ins.values().filter_map(|known| known.deleted_email.as_deref()).collect();
+    let created = after.users.values().filter(|user| !cx.state.users.contains_key(&user.id));
+    let former = created.filter(|user| deleted.contains(&*user.email.fingerprint));
+    former.map(|user| cx.view_open(user, &user.email)).collect()
 }
 
 /// What is desired, and its line in the plan.

@@ -12,7 +12,7 @@ mod zone;
 pub use email::{email, mailbox};
 pub use phone::{PhoneNumber, phone};
 pub use web::{parsed_url, url};
-pub use zone::time_zone;
+pub use zone::{regional_time_zone, time_zone};
 
 /// How much of an invalid text is quoted in the error.
 const SHOWN_CHARS_MAX: usize = 100;

@@ -32,9 +32,9 @@ const USUAL_ZONES: &[(&str, &[&str])] = &[
         &["pt", "pst", "pdt", "pacific", "sanfrancisco", "seattle", "portland", "sandiego"],
     ),
     ("America/Denver", &["mt", "mdt", "mountain"]),
-    ("America/Chicago", &["ct", "cst", "cdt", "austin", "dallas", "houston"]),
+    ("America/Chicago", &["ct", "cst", "cdt", "central", "austin", "dallas", "houston"]),
     ("America/New_York", &["et", "edt", "eastern", "boston", "atlanta", "miami"]),
-    ("Europe/London", &["bst", "manchester", "edinburgh"]),
+    ("Europe/London", &["bst", "uk", "manchester", "edinburgh"]),
     ("Europe/Berlin", &["cest", "munich", "frankfurt", "hamburg"]),
     ("Asia/Kolkata", &["ist", "india", "bangalore", "bengaluru", "mumbai", "delhi", "newdelhi"]),
     ("Asia/Shanghai", &["beijing", "shenzhen"]),
@@ -66,6 +66,22 @@ pub fn time_zone(text: &str) -> Result<String, AddressError> {
         return Ok(name.clone());
     }
     Err(unknown_zone(text, &typed, &wanted, &named))
+}
+
+/// Like [`time_zone`], but rejects the abbreviations that are IANA names for a fixed offset. People who write `EST` mean
+/// the clock in New York, which is an hour ahead of it in summer.
+///
+/// # Errors
+/// It is unknown, or ambiguous.
+pub fn regional_time_zone(text: &str) -> Result<String, AddressError> {
+    let name = time_zone(text)?;
+    let cure = match name.as_str() {
+        "EST" => "did you mean America/New_York?",
+        "MST" => "did you mean America/Denver, or America/Phoenix?",
+        "GMT" => "did you mean Europe/London, or UTC?",
+        _ => return Ok(name),
+    };
+    Err(AddressError::new(text, KIND, "it has no daylight saving time", cure))
 }
 
 /// Keeps letters, digits and the separator of region and city, so that `new york` matches `New_York`.

@@ -195,9 +195,14 @@ pub(crate) fn show(
     Ok(())
 }
 
-fn show_notes(session: &mut Session, plan: &Plan) {
+pub(crate) fn show_notes(session: &mut Session, plan: &Plan) {
     for note in &plan.notes {
         session.out.note(&format!("note: {}", escape(note)));
+    }
+    for email in &plan.former_users {
+        session
+            .out
+            .note(&format!("warning: {} was offboarded or deleted, and gets access again", escape(email)));
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use pd_api::{ShiftEvent, read_shift_events};
 use pd_base::encoding;
 use pd_base::zone::Zone;
+use pd_domain::schedule::calendar_filter::is_leave_title;
 
 use super::fold;
 use super::problems::{Place, Problems, quote};
@@ -35,10 +36,33 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
         .unwrap_or(&builder.account.default_zone)
         .clone();
     let text = encoding::decode(bytes, None).text;
-    for event in read_shift_events(&text, &home, builder.now).map_err(Problems::of_file)? {
-        if !is_wanted(&event.title) {
-            continue;
-        }
+    if options.row_length.is_some() || options.end_date.is_some() || !options.hours.is_empty() {
+        return Err(Problems::of_file("--per, --end-date and --hours apply only to tables; remove them"));
+    }
+    let all = read_shift_events(&text, &home, builder.now).map_err(Problems::of_file)?;
+    let (events, unwanted): (Vec<_>, Vec<_>) = all.into_iter().partition(|event| is_wanted(&event.title));
+    if !unwanted.is_empty() {
+        builder.notes.insert(format!("ignored events that --match does not select: {}", unwanted.len()));
+    }
+    let (skipped, events): (Vec<_>, Vec<_>) =
+        events.into_iter().partition(|event| event.skip_reason.is_some());
+    if let Some((first, reason)) =
+        skipped.first().and_then(|first| Some((first, first.skip_reason.as_ref()?)))
+    {
+        builder.notes.insert(format!(
+            "ignored events: {}, such as {}, which {reason}",
+            skipped.len(),
+            quote(&first.title)
+        ));
+    }
+    let tentative = events.iter().filter(|event| event.is_tentative).count();
+    if tentative > 0 {
+        builder.notes.insert(format!("tentative events that count as shifts: {tentative}"));
+    }
+    // Confluence titles every shift with the duty, and names the person only as the attendee.
+    let has_one_title = events.iter().all(|event| fold(&event.title) == fold(&events[0].title));
+    let is_duty_calendar = has_one_title || options.title_filter.is_some();
+    for event in events {
         if let Some(error) = &event.error {
             builder.problems.add(Place::File, format!("event {} {error}", quote(&event.title)));
             continue;
@@ -49,7 +73,7 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
             builder.count_ended(1);
             continue;
         };
-        let (person, label) = match interpret_title(&event, builder) {
+        let (person, label) = match interpret_title(&event, is_duty_calendar, builder) {
             Ok(found) => found,
             Err(message) => {
                 builder.problems.add(Place::Event(home.civil(last.start).date()), message);
@@ -66,10 +90,9 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
             |at| if handoff.is_zero() { at } else { zone.instant(zone.civil(at).saturating_add(handoff)) };
         for span in event.spans(&zone) {
             let place = Place::Event(zone.civil(span.start).date());
-            builder.add(
-                schedule,
-                Entry { start: at_handoff(span.start), end: at_handoff(span.end), person: &person, place },
-            );
+            let (start, end) = (at_handoff(span.start), at_handoff(span.end));
+            builder
+                .add(schedule, Entry { start, end, person: &person, place, source: &|| event.title.clone() });
         }
     }
     Ok(())
@@ -81,7 +104,11 @@ fn handoff(event: &ShiftEvent, builder: &Builder<'_>) -> Duration {
 }
 
 /// The person, and the schedule if the title names one.
-fn interpret_title(event: &ShiftEvent, builder: &Builder<'_>) -> Result<(String, Option<String>), String> {
+fn interpret_title(
+    event: &ShiftEvent,
+    is_duty_calendar: bool,
+    builder: &Builder<'_>,
+) -> Result<(String, Option<String>), String> {
     // Feeds of `pd` end with the schedule's name, which may itself contain punctuation or a filler word.
     let mut schedules = builder.account.schedules.iter().map(|(name, _)| name);
     let suffixed = schedules.find_map(|name| Some((event.title.strip_suffix(&format!("({name})"))?, name)));
@@ -123,8 +150,17 @@ fn interpret_title(event: &ShiftEvent, builder: &Builder<'_>) -> Result<(String,
         )),
         ([person], _, _) => Ok(((*person).to_owned(), label)),
         ([], [], [guest]) => Ok(((*guest).clone(), label)),
+        ([], _, _) if is_leave_title(&event.title) => Err(format!(
+            "{title} looks like time off; select the shifts with --match TEXT, or use `pd calendar import`"
+        )),
+        ([], _, _) if is_duty_calendar && event.attendees.len() == 1 => {
+            Ok((event.attendees[0].clone(), label))
+        }
+        ([], [name], _) if FILLERS.iter().any(|filler| fold(&event.title).contains(filler)) => {
+            Ok(((*name).to_owned(), label))
+        }
         ([], _, _) => Err(format!(
-            "{title} names no user; use a title such as `On call: Ann`, or select the events to import with --match TEXT"
+            "{title} names no user, and has no single attendee who accepted; use a title such as `On call: Ann`, or select the events to import with --match TEXT"
         )),
         _ => Err(format!("{title} names several users; use one event for each")),
     }

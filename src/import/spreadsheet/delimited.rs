@@ -60,7 +60,7 @@ fn parse(text: &str, separator: u8) -> Result<Vec<Row>, Problems> {
     for row in rows(&text, separator) {
         cells += row.cells.len();
         if all.len() > ROWS_MAX || row.cells.len() > COLUMNS_MAX || cells > CELLS_MAX {
-            return Err(Problems::of_file(too_many_cells()));
+            return Err(Problems::of_file(format!("the file {}", too_many_cells())));
         }
         all.push(row);
     }

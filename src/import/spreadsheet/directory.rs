@@ -7,6 +7,7 @@ use pd_base::config::nearest;
 use super::fold;
 use super::problems::quote;
 use super::rota::KnownUser;
+use super::workbook::STRUCK_THROUGH;
 
 /// What people write for a shift that nobody has.
 const NOBODY: [&str; 12] =
@@ -44,22 +45,30 @@ impl<'a> Directory<'a> {
         self.users.get(*found.first()?)
     }
 
+    /// The user whose name the text may be a misspelling of. This is slow.
+    pub(super) fn similar(&self, text: &str) -> Option<&'a KnownUser> {
+        let typed: String = key(text).chars().take(100).collect();
+        self.find(nearest(&typed, self.spellings.keys().map(String::as_str))?)
+    }
+
     /// Why [`Self::find`] has no result.
     pub(super) fn explain(&self, text: &str) -> String {
+        if let Some(name) = text.strip_prefix(STRUCK_THROUGH) {
+            return format!("{} is crossed out; replace the name, or remove the formatting", quote(name));
+        }
         let quoted = quote(text);
         if let Some(found) = self.spellings.get(&key(text)) {
             let emails: Vec<_> =
                 found.iter().take(5).map(|index| self.users[*index].email.as_str()).collect();
-            return format!("{quoted} could be {}; use the full name or email address", emails.join(" or "));
+            return format!("{quoted} could be {}; use the email address", emails.join(" or "));
         }
         if text.split(['/', '&', ',', ';', '+', '\n']).filter(|part| self.knows(part)).count() > 1 {
             return format!("{quoted} names several people; use a separate column or schedule for each");
         }
-        let typed: String = key(text).chars().take(100).collect();
-        match nearest(&typed, self.spellings.keys().map(String::as_str)).and_then(|near| self.find(near)) {
+        match self.similar(text) {
             Some(user) => format!("user {quoted} not found; did you mean {} ({})?", user.name, user.email),
             None => {
-                format!("user {quoted} not found; correct the name, or add the user with `pd import people`")
+                format!("user {quoted} not found; correct the name, or create the user first")
             }
         }
     }

@@ -2,7 +2,9 @@
 
 use super::TableOptions;
 use super::problems::{Problems, column_letters, quote};
+use super::remarks::is_zone_name;
 use super::table::Row;
+use super::unused::how_to_ignore;
 
 /// The header must be among this many rows with content.
 pub(super) const TITLE_ROWS_MAX: usize = 30;
@@ -14,19 +16,30 @@ pub(super) enum Field {
     FirstName,
     LastName,
     Email,
+    /// A login name, which stands in for a missing name or email address.
+    Login,
     Phone,
+    CountryCode,
+    Slack,
     TimeZone,
     Role,
     JobTitle,
     Team,
+    TeamRole,
     Schedule,
+    /// The name of a shift, such as `Night`.
+    Shift,
     Date,
     Week,
+    /// The last day of a week.
+    WeekEnding,
     Weekday,
     Start,
     StartTime,
     End,
     EndTime,
+    /// A start time, or hours.
+    Time,
     Hours,
     Notes,
 }
@@ -50,7 +63,8 @@ const LAST_NAME: (Field, &str) = (Field::LastName, "lastname surname familyname 
 const PHONE: (Field, &str) = (
     Field::Phone,
     "phone phonenumber phoneno mobile mobilephone mobilenumber mobileno cell cellphone telephone tel sms handy \
-     telefon mobil téléphone",
+     telefon mobil téléphone personalmobile workmobile businessmobile mobilephonenumber cellphonenumber cellnumber \
+     smsnumber smsphone contactnumber",
 );
 const NOTES: (Field, &str) = (Field::Notes, "notes note comment comments remarks description id bemerkung");
 
@@ -60,14 +74,21 @@ pub(super) const PEOPLE: Vocabulary = Vocabulary {
         FIRST_NAME,
         LAST_NAME,
         EMAIL,
+        (Field::Login, "username login loginname userprincipalname"),
         PHONE,
+        (
+            Field::CountryCode,
+            "countrycode phonecountrycode callingcode countrycallingcode dialcode dialingcode diallingcode phoneprefix",
+        ),
+        (Field::Slack, "slack slackid slackuserid slackmemberid"),
         TIME_ZONE,
-        (Field::Role, "role userrole rolle"),
+        (Field::Role, "role userrole baserole rolle"),
         (Field::JobTitle, "title jobtitle position"),
-        (Field::Team, "team teams"),
+        (Field::Team, "team teams teamname teamnames"),
+        (Field::TeamRole, "teamrole"),
         NOTES,
     ],
-    required: &[Field::Email],
+    required: &[Field::Email, Field::Login],
     expected: "a column named Email",
 };
 
@@ -84,20 +105,37 @@ pub(super) const ROTA: Vocabulary = Vocabulary {
         PHONE,
         TIME_ZONE,
         (Field::Schedule, "schedule schedulename rota rotation role level tier"),
-        (Field::Date, "date dates shiftdate datum fecha"),
+        (Field::Shift, "shift shifts shiftname shifttype schicht"),
+        (Field::Date, "date dates daterange shiftdate dutydate datum fecha"),
         (
             Field::Week,
             "week weekof weekstart weekstarting weekcommencing weekbeginning wc weeknumber weekno woche kw semaine",
         ),
+        (Field::WeekEnding, "weekending weekendingdate"),
         (Field::Weekday, "day weekday dayofweek tag wochentag jour"),
-        (Field::Start, "start starts startdate startsat from begin begins shiftstart since von beginn début"),
+        (
+            Field::Start,
+            "start starts startdate startdatetime startsat from begin begins shiftstart since von beginn début",
+        ),
         (Field::StartTime, "starttime fromtime begintime timefrom"),
-        (Field::End, "end ends enddate endsat to until till through finish shiftend weekending bis ende fin"),
+        (
+            Field::End,
+            "end ends enddate enddatetime endsat to until till through finish shiftend bis ende fin",
+        ),
         (Field::EndTime, "endtime totime finishtime timeto"),
-        (Field::Hours, "time times hours shifttime shifthours uhrzeit zeit"),
+        (Field::Time, "time times shifttime uhrzeit zeit"),
+        (Field::Hours, "hours shifthours"),
         NOTES,
     ],
-    required: &[Field::Date, Field::Week, Field::Weekday, Field::Start, Field::StartTime],
+    required: &[
+        Field::Date,
+        Field::Week,
+        Field::WeekEnding,
+        Field::Weekday,
+        Field::Start,
+        Field::StartTime,
+        Field::Shift,
+    ],
     expected: "a column named Date, Week or Start, and a row for each shift, day or week",
 };
 
@@ -110,20 +148,44 @@ impl Vocabulary {
     }
 
     fn field(&self, header: &str) -> Option<Field> {
-        // `Start (UTC)` is a start.
-        let name = header.split(['(', '[']).next().unwrap_or_default().to_lowercase();
-        let name: String = name.chars().filter(|c| c.is_alphanumeric()).collect();
+        let name: String =
+            split_remark(header).0.to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect();
         let known = self.fields.iter().find(|(_, headers)| headers.split(' ').any(|known| known == name));
         known.map(|(field, _)| *field)
     }
 }
 
+/// Splits `Start (Tokyo)` and `Start UTC` into a name and a remark.
+fn split_remark(header: &str) -> (&str, &str) {
+    let last_word =
+        header.rfind([' ', '_']).map(|index| index + 1).filter(|index| is_zone_name(&header[*index..]));
+    header.split_at(header.find(['(', '[']).or(last_word).unwrap_or(header.len()))
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Column {
     pub(super) index: usize,
+    /// As it is in the file.
+    pub(super) header: String,
     /// The header, after renaming.
     pub(super) name: String,
+    /// The end of the header that is not its name.
+    pub(super) remark: String,
     pub(super) field: Option<Field>,
+}
+
+impl Column {
+    pub(super) fn without_header(index: usize) -> Self {
+        Self { index, header: String::new(), name: String::new(), remark: String::new(), field: None }
+    }
+
+    pub(super) fn describe(&self) -> String {
+        if self.header.is_empty() {
+            format!("{} (no header)", column_letters(self.index))
+        } else {
+            quote(&self.header)
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -147,7 +209,13 @@ impl Header {
         for (index, cell) in row.cells.iter().enumerate() {
             let name = options.renamed(cell);
             if !name.is_empty() {
-                columns.push(Column { index, name: name.to_owned(), field: vocabulary.field(name) });
+                columns.push(Column {
+                    index,
+                    header: cell.clone(),
+                    name: name.to_owned(),
+                    remark: split_remark(cell).1.to_owned(),
+                    field: vocabulary.field(name),
+                });
             }
         }
         Self { row: row.clone(), columns }
@@ -157,40 +225,24 @@ impl Header {
         self.columns.iter().filter(|column| column.field.is_some()).count()
     }
 
-    fn has(&self, field: Field) -> bool {
+    pub(super) fn has(&self, field: Field) -> bool {
         self.columns.iter().any(|column| column.field == Some(field))
     }
 
-    /// The index of the column that holds this field. A second one is a problem.
-    pub(super) fn column(&self, field: Field, problems: &mut Problems) -> Option<usize> {
+    /// The column that holds this field. A second one is a problem.
+    pub(super) fn column(&self, field: Field, problems: &mut Problems) -> Option<&Column> {
         let mut columns = self.columns.iter().filter(|column| column.field == Some(field));
         let first = columns.next()?;
         if let Some(second) = columns.next() {
             let message = format!(
-                "{} means the same as {} in column {}; rename one, or ignore it with --column 'HEADER='",
+                "{} means the same as {} in column {}; rename one, or {}",
                 quote(&second.name),
                 quote(&first.name),
-                column_letters(first.index)
+                column_letters(first.index),
+                how_to_ignore(second)
             );
-            problems.add(self.row.place(second.index), message);
+            problems.add_once(self.row.place(second.index), message);
         }
-        Some(first.index)
-    }
-
-    /// Names the columns that have values but are not read.
-    pub(super) fn unused_note(&self, rows: &[Row], is_used: impl Fn(&Column) -> bool) -> Option<String> {
-        let width = rows.iter().map(|row| row.cells.len()).max()?;
-        let mut names = Vec::new();
-        for index in 0..width {
-            let name = match self.columns.iter().find(|column| column.index == index) {
-                Some(column) if !is_used(column) => quote(&column.name),
-                None if self.row.cell(index).is_empty() => format!("{} (no header)", column_letters(index)),
-                _ => continue,
-            };
-            if rows.iter().any(|row| !row.cell(index).is_empty()) {
-                names.push(name);
-            }
-        }
-        (!names.is_empty()).then(|| format!("ignored columns: {}", names.join(", ")))
+        Some(first)
     }
 }

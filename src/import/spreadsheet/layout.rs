@@ -1,268 +1,273 @@
-//! Interprets the columns of a rota: a row per shift, or a row per day or week with a column per schedule.
+//! Turns the rows of a rota into shifts: a row per shift, or a row per day or week with a column per schedule or day.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use pd_base::address;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 
-use super::fold;
-use super::header::{Column, Field};
-use super::periods::{Conventions, LocalTime, Period, WrittenPeriod, check_half_converted, date_order};
-use super::problems::{Problems, quote};
+use super::columns::{Columns, PersonColumn};
+use super::header::Field;
+use super::periods::{self, Conventions, LocalTime, Period, RowLength, Times};
+use super::problems::quote;
 use super::rota::{Builder, Entry};
+use super::slot::{Slot, SlotHours};
 use super::table::{Row, Table};
+use super::times::Notation;
+use super::unused::{self, Stated};
+use super::written::{Boundary, WrittenPeriod};
+use super::years::DateResolver;
+use super::{Problems, date_order, fold};
 
-/// The columns with dates and times, the most specific first.
-const TIME_FIELDS: [Field; 8] = [
-    Field::Start,
-    Field::StartTime,
-    Field::Date,
-    Field::Weekday,
-    Field::Week,
-    Field::Hours,
-    Field::End,
-    Field::EndTime,
-];
-
-/// A place in each row that names a person.
-enum PersonColumn {
-    /// The first of these columns that has a value; the schedule is named elsewhere.
-    Named { email: Option<usize>, name: Option<usize>, parts: Vec<usize> },
-    /// The header names the schedule.
-    Schedule(Column),
-}
-
-impl PersonColumn {
-    /// The person's name or address, and the column that it is in.
-    fn read(&self, row: &Row) -> (String, usize) {
-        match self {
-            Self::Schedule(column) => (row.cell(column.index).to_owned(), column.index),
-            Self::Named { email, name, parts } => {
-                let mut whole = email.iter().chain(name).copied();
-                if let Some(column) = whole.find(|column| !row.cell(*column).is_empty()) {
-                    return (row.cell(column).to_owned(), column);
-                }
-                let name_parts: Vec<_> = parts.iter().map(|column| row.cell(*column)).collect();
-                (
-                    name_parts.join(" ").trim().to_owned(),
-                    parts.first().copied().or(*name).or(*email).unwrap_or(0),
-                )
-            }
-        }
-    }
-
-    /// The email address decides who is on call, so a row whose name was changed but not its address must not pass.
-    fn check_agreement(&self, row: &Row, builder: &mut Builder<'_>) {
-        let Self::Named { email: Some(email), name, parts } = self else { return };
-        let (name, column) = Self::Named { email: None, name: *name, parts: parts.clone() }.read(row);
-        let by_email = builder.directory.find(row.cell(*email));
-        if let Some((by_email, by_name)) = by_email.zip(builder.directory.find(&name))
-            && by_email != by_name
-        {
-            let message = format!(
-                "{} does not match the email address {}; correct one of them",
-                quote(&name),
-                by_email.email
-            );
-            builder.problems.add(row.place(column), message);
-        }
-    }
-}
-
-struct Layout {
-    times: Vec<(Field, usize)>,
-    people: Vec<PersonColumn>,
-    schedule: Option<usize>,
-    zone: Option<usize>,
-    /// From a header such as `Start (UTC)`.
-    header_zone: Option<Zone>,
+/// The rows that have the same value in the schedule column, if there is one.
+struct Group<'t> {
+    label: Option<&'t str>,
+    periods: Vec<WrittenPeriod<'t>>,
 }
 
 /// Adds the shifts of a table to the builder.
 pub(super) fn read(table: &Table, builder: &mut Builder<'_>) -> Result<(), Problems> {
-    let layout = Layout::of(table, builder)?;
-    let periods = layout.written_periods(table, builder);
+    let columns = Columns::of(table, builder)?;
+    let (periods, captions) = written_periods(table, &columns, builder);
+    let stated = stated(&periods, &columns, builder);
+    unused::check_columns(table, &columns.unused, stated, builder);
+    unused::check_rows(table.titles.iter().chain(captions), stated, builder);
+    builder.notes.extend(unused::column_note(&columns.unused).into_iter().chain(table.sheet_note()));
+    periods::check_clocks(&periods, &mut builder.problems);
+    date_order::check_half_converted(&periods, table.is_workbook, &mut builder.problems);
+
     let options = builder.options;
-    let this_year = Zone::utc().civil(builder.now).year();
-    check_half_converted(&periods, &mut builder.problems);
-    let Some(order) = options.date_order.or_else(|| date_order(&periods, this_year, &mut builder.problems))
+    let today = Zone::utc().civil(builder.now).date();
+    let order = options.date_order.or(columns.in_headers.order);
+    let Some(order) = order.or_else(|| date_order::detect(&periods, today.year(), &mut builder.problems))
     else {
-        // Without dates there are no shifts, but the names can still be checked.
-        for period in &periods {
-            for people in &layout.people {
-                let (person, column) = people.read(period.row);
-                builder.find_user(&person, period.row.place(column));
-            }
-        }
+        check_people(&periods, &columns, builder);
         return Ok(());
     };
-    let conventions =
-        Conventions { order, this_year, handoff: options.handoff, row_length: options.row_length };
-    for (label, written) in layout.group_by_schedule(periods, builder) {
-        let periods = conventions.resolve(&written, &mut builder.problems, &mut builder.notes);
-        for people in &layout.people {
-            let label = match people {
-                PersonColumn::Schedule(column) => Some(column.name.as_str()),
-                PersonColumn::Named { .. } => label.map(|label| options.table.renamed(label)),
-            };
-            let Some(schedule) = builder.schedule(label) else { continue };
-            for period in &periods {
-                let Some((start, end)) = layout.instants(period, schedule, builder) else { continue };
-                if end > builder.now {
-                    people.check_agreement(period.row, builder);
+    let mut dates = DateResolver {
+        order,
+        today,
+        is_week_ending: columns.is_week_ending,
+        year: options.year.or(columns.in_headers.year),
+        first: None,
+    };
+    // With a column for each weekday, a row is a week, whatever its date column is called.
+    let has_weekdays = columns.people.iter().filter(|people| people.slot.days.len() == 1).count() > 2;
+    let conventions = Conventions {
+        handoff: options.handoff,
+        row_length: options.row_length.or(has_weekdays.then_some(RowLength::Week)),
+        end_date: options.end_date.or(columns.in_headers.end_date),
+    };
+    for group in group_by_schedule(periods, &columns, builder) {
+        let rows = dates.resolve(&group.periods, &mut builder.problems);
+        for period in periods::resolve(&rows, conventions, &mut builder.problems, &mut builder.notes) {
+            check_weekday_order(&period, &columns, builder);
+            for people in &columns.people {
+                if let Err((column, message)) = add_shifts(&period, people, group.label, &columns, builder) {
+                    builder.problems.add_once(period.row.place(column), message);
                 }
-                let (person, column) = people.read(period.row);
-                builder.add(schedule, Entry { start, end, person: &person, place: period.row.place(column) });
             }
         }
     }
     Ok(())
 }
 
-impl Layout {
-    fn of(table: &Table, builder: &mut Builder<'_>) -> Result<Self, Problems> {
-        let mut header = table.header.clone();
-        // Next to `Night`, a column called `Day` holds people instead of weekdays.
-        for column in header.columns.iter_mut().filter(|column| column.field == Some(Field::Weekday)) {
-            let people = table.rows.iter().filter(|row| builder.directory.knows(row.cell(column.index)));
-            if people.count() * 2 > table.rows.len() {
-                column.field = None;
-            }
+/// Also returns the rows that are headings or footnotes.
+fn written_periods<'t>(
+    table: &'t Table,
+    columns: &Columns<'t>,
+    builder: &mut Builder<'_>,
+) -> (Vec<WrittenPeriod<'t>>, Vec<&'t Row>) {
+    let mut periods = Vec::new();
+    let mut captions = Vec::new();
+    for row in &table.rows {
+        match WrittenPeriod::read(row, &columns.times) {
+            Ok(period) => periods.push(period),
+            Err(_) if is_caption(row, columns) => captions.push(row),
+            Err((place, message)) => builder.problems.add(place, message),
         }
-        let mut problems = Problems::default();
-        let mut column = |field| header.column(field, &mut problems);
-        let times: Vec<_> =
-            TIME_FIELDS.into_iter().filter_map(|field| Some((field, column(field)?))).collect();
-        let (schedule, zone) = (column(Field::Schedule), column(Field::TimeZone));
-        let (email, name) = (column(Field::Email), column(Field::Name));
-        let parts: Vec<usize> =
-            [Field::FirstName, Field::LastName].into_iter().filter_map(&mut column).collect();
-
-        let holds_people = |column: &Column| {
-            let is_schedule = || {
-                builder.is_schedule_name(&column.name)
-                    || table.rows.iter().any(|row| builder.directory.knows(row.cell(column.index)))
-            };
-            column.field.is_none() && schedule.is_none() && is_schedule()
-        };
-        let schedules: Vec<Column> =
-            header.columns.iter().filter(|column| holds_people(column)).cloned().collect();
-        let notes = table.ignored_notes(|column| {
-            column.field.is_some_and(|field| field != Field::Phone)
-                || schedules.iter().any(|schedule| schedule.index == column.index)
-        });
-        builder.notes.extend(notes);
-
-        let mut people = Vec::new();
-        // Next to columns of schedules, `Email` alone is contact information.
-        if name.is_some() || !parts.is_empty() || (email.is_some() && schedules.is_empty()) {
-            people.push(PersonColumn::Named { email, name, parts });
-        }
-        let has_default_schedule = !people.is_empty() && !schedules.is_empty();
-        people.extend(schedules.into_iter().map(PersonColumn::Schedule));
-        if people.is_empty() {
-            let message = "no column names a user; add the users with `pd import people`, or map a column with \
-                           --column HEADER=name";
-            problems.add(header.row.place(0), message);
-        }
-        builder.keeps_labels = has_default_schedule;
-
-        let mut header_zone = None;
-        for (_, index) in times.iter().filter(|_| builder.options.zone.is_none()) {
-            let zone = problems.check(header.row.place(*index), zone_in_header(header.row.cell(*index)));
-            header_zone = header_zone.or(zone.flatten());
-        }
-        problems.into_result(Self { times, people, schedule, zone, header_zone })
     }
+    (periods, captions)
+}
 
-    fn written_periods<'t>(&self, table: &'t Table, builder: &mut Builder<'_>) -> Vec<WrittenPeriod<'t>> {
-        let mut periods = Vec::new();
-        let mut captions = Vec::new();
-        for row in &table.rows {
-            match WrittenPeriod::read(row, &self.times) {
-                Ok(period) => periods.push(period),
-                Err(_) if self.is_caption(row) => captions.push(row.number),
-                Err((place, message)) => builder.problems.add(place, message),
-            }
-        }
-        if let [first, rest @ ..] = &captions[..] {
-            let others = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-            builder.notes.insert(format!("ignored row {first}{others} without a date or a person"));
-        }
-        periods
-    }
+/// Whether a row is a heading or a footnote, which may be merged across the columns.
+fn is_caption(row: &Row, columns: &Columns<'_>) -> bool {
+    let values: Vec<_> = row.cells.iter().filter(|cell| !cell.is_empty()).collect();
+    let is_merged = values.len() > 1 && columns.times.iter().any(|column| !row.cell(column.index).is_empty());
+    let has_one_value = values.iter().collect::<BTreeSet<_>>().len() == 1;
+    (is_merged && has_one_value) || columns.people.iter().all(|people| people.read(row).0.is_empty())
+}
 
-    /// Whether a row is a heading or a footnote, which may be merged across the columns.
-    fn is_caption(&self, row: &Row) -> bool {
-        let values: Vec<_> = row.cells.iter().filter(|cell| !cell.is_empty()).collect();
-        let is_merged =
-            values.len() > 1 && self.times.iter().any(|(_, column)| !row.cell(*column).is_empty());
-        let has_one_value = values.iter().collect::<BTreeSet<_>>().len() == 1;
-        (is_merged && has_one_value) || self.people.iter().all(|people| people.read(row).0.is_empty())
-    }
-
-    /// The rows for each value of the schedule column, or all rows if there is none.
-    fn group_by_schedule<'t>(
-        &self,
-        periods: Vec<WrittenPeriod<'t>>,
-        builder: &mut Builder<'_>,
-    ) -> Vec<(Option<&'t str>, Vec<WrittenPeriod<'t>>)> {
-        let Some(column) = self.schedule else { return vec![(None, periods)] };
-        let mut groups: BTreeMap<String, (Option<&str>, Vec<_>)> = BTreeMap::new();
-        for period in periods {
-            let label = period.row.cell(column);
-            if label.is_empty() {
-                builder.problems.add(period.row.place(column), "the row names no schedule; add one");
-            } else {
-                groups.entry(fold(label)).or_insert((Some(label), Vec::new())).1.push(period);
-            }
-        }
-        groups.into_values().collect()
-    }
-
-    fn instants(
-        &self,
-        period: &Period<'_>,
-        schedule: usize,
-        builder: &mut Builder<'_>,
-    ) -> Option<(Timestamp, Timestamp)> {
-        let zone = match self.zone.filter(|column| !period.row.cell(*column).is_empty()) {
-            Some(column) => {
-                let name = address::time_zone(period.row.cell(column));
-                Zone::named_or_utc(&builder.problems.check(period.row.place(column), name)?)
-            }
-            None => self.header_zone.as_ref().unwrap_or(builder.zone(schedule)).clone(),
-        };
-        let instant =
-            |time: LocalTime| time.offset.and_then(Zone::fixed).as_ref().unwrap_or(&zone).instant(time.civil);
-        let (start, end) = (instant(period.start), instant(period.end));
-        if end <= start {
-            builder
-                .problems
-                .add(period.place, "the shift does not end after it starts; correct its start or end");
-            return None;
-        }
-        Some((start, end))
+fn stated(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &Builder<'_>) -> Stated {
+    let has_time =
+        |boundary: &Boundary<'_>| boundary.written.time.is_some_and(|time| time.notation != Notation::Filler);
+    let has_hours = columns.shift.is_some()
+        || columns.people.iter().all(|people| people.slot.hours != SlotHours::Unrestricted);
+    let headers = &columns.in_headers;
+    let has_zone = builder.options.zone.is_some()
+        || columns.zone.is_some()
+        || headers.start_zone.is_some()
+        || headers.end_zone.is_some();
+    Stated {
+        has_schedule_columns: columns.people.iter().any(|people| people.schedule.is_some()),
+        start_time: has_hours || periods.iter().all(|period| has_time(&period.start)),
+        end: periods.iter().all(|period| period.end.is_some()),
+        end_time: has_hours || periods.iter().all(|period| period.end.as_ref().is_some_and(has_time)),
+        zone: has_zone || periods.iter().all(|period| period.start.written.offset.is_some()),
     }
 }
 
-/// The zone in `Start (UTC)`. Other remarks, such as `(dd/mm/yyyy)`, are ignored.
-fn zone_in_header(header: &str) -> Result<Option<Zone>, String> {
-    let Some((_, remark)) = header.split_once(['(', '[']) else { return Ok(None) };
-    let remark = remark.trim_end_matches([')', ']']).trim();
-    if remark.eq_ignore_ascii_case("utc") || remark.contains('/') {
-        return Ok(Zone::named(remark));
+/// Without dates there are no shifts, but the names can still be checked.
+fn check_people(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &mut Builder<'_>) {
+    for period in periods {
+        for people in &columns.people {
+            let (person, column) = people.read(period.row);
+            builder.find_user(&person, period.row.place(column));
+        }
     }
-    let letters = remark.split(['+', '-']).next().unwrap_or_default();
-    if (2..=4).contains(&letters.len())
-        && letters.bytes().all(|byte| byte.is_ascii_uppercase())
-        && letters != "YYYY"
+}
+
+/// In the order in which the schedules first appear.
+fn group_by_schedule<'t>(
+    periods: Vec<WrittenPeriod<'t>>,
+    columns: &Columns<'_>,
+    builder: &mut Builder<'_>,
+) -> Vec<Group<'t>> {
+    let Some(column) = columns.schedule else { return vec![Group { label: None, periods }] };
+    let mut groups: Vec<Group<'t>> = Vec::new();
+    let mut indexes = std::collections::BTreeMap::new();
+    for period in periods {
+        let label = period.row.cell(column);
+        if label.is_empty() {
+            builder.problems.add(period.row.place(column), "the row names no schedule; add one");
+            continue;
+        }
+        let index = *indexes.entry(fold(label)).or_insert(groups.len());
+        if index == groups.len() {
+            groups.push(Group { label: Some(label), periods: Vec::new() });
+        }
+        groups[index].periods.push(period);
+    }
+    groups
+}
+
+/// In a week that starts on Monday, a first column `Sun` could be the day before, or the last day.
+fn check_weekday_order(period: &Period<'_>, columns: &Columns<'_>, builder: &mut Builder<'_>) {
+    let first_day = period.start.civil.weekday();
+    let mut offsets = columns.people.iter().filter_map(|people| match people.slot.days[..] {
+        [day] => Some(day.since(first_day)),
+        _ => None,
+    });
+    if offsets.next().zip(offsets.next_back()).is_some_and(|(first, last)| first > last) {
+        let message =
+            "the date is later in the week than the first weekday column; use the date of that column's day";
+        builder.problems.add_once(period.place, message.to_owned());
+    }
+}
+
+/// Adds the shifts that one cell of a row gives to a person. An error comes with its column.
+fn add_shifts(
+    period: &Period<'_>,
+    people: &PersonColumn,
+    label: Option<&str>,
+    columns: &Columns<'_>,
+    builder: &mut Builder<'_>,
+) -> Result<(), (usize, String)> {
+    let row = period.row;
+    let options = builder.options;
+    let (person, column) = people.read(row);
+    let mut slot = people.slot.clone();
+    let mut slot_column = column;
+    let mut schedule = people.schedule.clone();
+    if let Some((label, column)) = label.zip(columns.schedule) {
+        schedule = Some(options.table.renamed(label).to_owned());
+        // Where rows have no times, the schedule `Night` is not on call all day.
+        if period.times == Times::Unstated && schedule.as_deref() != Some("") {
+            slot = slot.and(&Slot::parse(label, &options.hours).map_err(|message| (column, message))?);
+            slot_column = column;
+        }
+    }
+    if let Some(column) = columns.shift {
+        slot =
+            slot.and(&Slot::of_shift(row.cell(column), &options.hours).map_err(|message| (column, message))?);
+        slot_column = column;
+    }
+    if let Some((_, hours)) = options.hours.iter().find(|(name, _)| name.is_none())
+        && slot.hours == SlotHours::Unrestricted
+        && period.times == Times::Unstated
     {
-        return Err(format!(
-            "{} is not a unique time zone; name it with --zone, such as --zone Europe/Berlin",
-            quote(remark)
-        ));
+        slot.hours = SlotHours::Known(*hours);
     }
-    Ok(None)
+    let Some(schedule) = builder.schedule(schedule.as_deref()) else { return Ok(()) };
+    let shifts = slot.cut(period).map_err(|message| (slot_column, message))?;
+    if shifts.is_empty() && !builder.directory.is_nobody(&person) {
+        let message = format!(
+            "{} is on call on none of the row's days; if a row is a week, add --per week",
+            quote(&person)
+        );
+        return Err((column, message));
+    }
+    let has_times = period.times != Times::Unstated || slot.hours != SlotHours::Unrestricted;
+    if !has_times && options.handoff.is_none() && period.start.civil.time() == jiff::civil::Time::midnight() {
+        builder.notes.insert("days start at 00:00; set another handoff time with --at".to_owned());
+    }
+    let (start_zone, end_zone) = match slot.zone.as_deref().map(Zone::named_or_utc) {
+        Some(zone) => (zone.clone(), zone),
+        None => zones(row, columns, builder.zone(schedule))?,
+    };
+    for (start, end) in shifts {
+        let (start, end) = (instant(start, &start_zone), instant(end, &end_zone));
+        if end <= start {
+            let column =
+                columns.times.iter().find(|column| column.field == Field::End).or(columns.times.first());
+            let message = "the shift does not end after it starts; correct its start or end";
+            return Err((column.map_or(0, |column| column.index), message.to_owned()));
+        }
+        if end > builder.now {
+            check_agreement(people, row, builder)?;
+        }
+        builder.add(
+            schedule,
+            Entry { start, end, person: &person, place: row.place(column), source: &|| row.text() },
+        );
+    }
+    Ok(())
+}
+
+/// The zones of a row's start and end.
+fn zones(row: &Row, columns: &Columns<'_>, schedule_zone: &Zone) -> Result<(Zone, Zone), (usize, String)> {
+    let in_row = match columns.zone.filter(|column| !row.cell(*column).is_empty()) {
+        Some(column) => {
+            let name =
+                address::regional_time_zone(row.cell(column)).map_err(|error| (column, error.into()))?;
+            Some(Zone::named_or_utc(&name))
+        }
+        None => None,
+    };
+    // Next to `Start (UTC)`, a time zone column is about the person.
+    let (start, end) = (columns.in_headers.start_zone.as_ref(), columns.in_headers.end_zone.as_ref());
+    let default = in_row.as_ref().unwrap_or(schedule_zone);
+    Ok((start.or(end).unwrap_or(default).clone(), end.or(start).unwrap_or(default).clone()))
+}
+
+fn instant(time: LocalTime, zone: &Zone) -> Timestamp {
+    time.offset.and_then(Zone::fixed).as_ref().unwrap_or(zone).instant(time.civil)
+}
+
+/// The email address decides who is on call, so a row whose name was changed but not its address must not pass.
+fn check_agreement(people: &PersonColumn, row: &Row, builder: &Builder<'_>) -> Result<(), (usize, String)> {
+    let (person, person_column) = people.read(row);
+    let display_name = person.split_once('<').map(|(name, _)| (name.trim().to_owned(), person_column));
+    let Some((name, column)) = display_name.or_else(|| people.name(row)) else { return Ok(()) };
+    match builder.directory.find(&person).zip(builder.directory.find(&name)) {
+        Some((by_email, by_name)) if by_email != by_name => Err((
+            column,
+            format!(
+                "{} does not match the email address {}; correct one of them",
+                quote(&name),
+                by_email.email
+            ),
+        )),
+        _ => Ok(()),
+    }
 }

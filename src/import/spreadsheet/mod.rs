@@ -1,9 +1,21 @@
 //! Reads people and rotas from CSV, xlsx and iCalendar files.
 //!
+//! Every part of a file is used or reported. Anything that could be read in two ways goes into [`Problems`], with the
+//! option that settles it.
+//!
 //! `delimited` and `workbook` turn a file into a `table` of text cells, in which `header` finds the columns. `people`
-//! and `rota` interpret the rows. Anything that could be read in two ways is reported in [`Problems`], never guessed.
+//! reads a row at a time. A rota takes several steps, which `layout` runs in this order:
+//!
+//! 1. `columns` decides what each column holds, from its header (`remarks`, `slot`) and its values.
+//! 2. `cell` lists the readings of each cell, and `written` accepts a row if each of its cells has exactly one.
+//! 3. `unused` accounts for the columns and rows that are left.
+//! 4. `date_order`, `years` and `periods` complete each row from the other rows.
+//! 5. `rota` collects the shifts, and `plausibility` checks them as a whole.
 
 mod calendar;
+mod cell;
+mod columns;
+mod date_order;
 mod dates;
 mod delimited;
 mod directory;
@@ -11,18 +23,28 @@ mod header;
 mod layout;
 pub mod people;
 mod periods;
+mod phones;
+mod plausibility;
 mod problems;
+mod remarks;
 pub mod rota;
+mod slot;
 mod table;
+mod team_names;
 #[cfg(test)]
 mod tests;
+mod times;
+mod unused;
 mod workbook;
+mod written;
+mod years;
 
 use unicode_normalization::UnicodeNormalization as _;
 
-pub use dates::{DateOrder, parse_time_of_day};
-pub use periods::RowLength;
+pub use dates::DateOrder;
+pub use periods::{EndDate, RowLength};
 pub use problems::Problems;
+pub use times::{Hours, parse_time_of_day};
 
 /// Maximum size of a file.
 pub const FILE_BYTES_MAX: usize = 32 << 20;
@@ -32,7 +54,7 @@ pub const FILE_BYTES_MAX: usize = 32 << 20;
 pub struct TableOptions {
     /// The worksheet to read, if several could be meant.
     pub sheet: Option<String>,
-    /// Headers or schedule names in the file, and what to read them as. An empty name ignores them.
+    /// Headers, schedule names or team names in the file, and what to read them as. An empty name ignores them.
     pub renames: Vec<(String, String)>,
 }
 

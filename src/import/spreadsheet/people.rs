@@ -4,9 +4,13 @@ use std::collections::BTreeMap;
 
 use pd_base::address;
 
-use super::header::{Field, PEOPLE};
+use super::header::{Column, Field, Header, PEOPLE};
+use super::phones::{self, CountryCode};
 use super::problems::{Problems, quote};
 use super::table::{Row, Table};
+use super::team_names::TeamNames;
+use super::unused::{self, has_word};
+use super::workbook::STRUCK_THROUGH;
 use super::{TableOptions, fold};
 
 /// Maximum number of people in a file.
@@ -24,6 +28,40 @@ const ROLES: [(&str, &[&str]); 8] = [
     ("restricted_access", &[]),
 ];
 
+const TEAM_ROLES: [&str; 3] = ["manager", "responder", "observer"];
+/// Remarks in a header that say nothing about whose address it is.
+const HARMLESS_REMARKS: [&str; 14] = [
+    "required",
+    "optional",
+    "work",
+    "business",
+    "personal",
+    "private",
+    "home",
+    "mobile",
+    "cell",
+    "sms",
+    "primary",
+    "text",
+    "international",
+    "iana",
+];
+/// A column with one of these words is not a way to reach the person.
+const OTHER_CONTACTS: [&str; 6] = ["manager", "supervisor", "emergency", "assistant", "fax", "office"];
+const STATUS_HEADERS: [&str; 6] = ["active", "enabled", "disabled", "suspended", "deleted", "deactivated"];
+const INACTIVE: [&str; 10] = [
+    "inactive",
+    "disabled",
+    "suspended",
+    "deleted",
+    "deactivated",
+    "deprovisioned",
+    "terminated",
+    "offboarded",
+    "left",
+    "former",
+];
+
 /// One row. `None` stands for an empty cell or a missing column.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Person {
@@ -31,9 +69,26 @@ pub struct Person {
     pub name: Option<String>,
     /// With `+` and the country code.
     pub phone: Option<String>,
+    /// A member ID.
+    pub slack: Option<String>,
     pub time_zone: Option<String>,
     pub role: Option<String>,
     pub job_title: Option<String>,
+    pub teams: Vec<Membership>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Membership {
+    pub team: String,
+    pub role: Option<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    pub table: TableOptions,
+    /// For phone numbers that have none.
+    pub country_code: Option<u16>,
+    /// The names of the teams that exist.
     pub teams: Vec<String>,
 }
 
@@ -44,35 +99,29 @@ pub struct People {
     pub notes: Vec<String>,
 }
 
-/// Reads a CSV or xlsx file. `country_code` applies to phone numbers that have none.
+/// Reads a CSV or xlsx file.
 ///
 /// # Errors
 /// Everything that is invalid or ambiguous.
-pub fn read(bytes: &[u8], options: &TableOptions, country_code: Option<u16>) -> Result<People, Problems> {
-    let table = Table::read(bytes, &PEOPLE, options)?;
+pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
+    let table = Table::read(bytes, &PEOPLE, &options.table)?;
     let rows = &table.rows;
     if rows.is_empty() || rows.len() > PEOPLE_MAX {
         let message = format!("the file has {} people, but must have between 1 and {PEOPLE_MAX}", rows.len());
         return Err(Problems::of_file(message));
     }
     let mut problems = Problems::default();
-    let mut column = |field| table.header.column(field, &mut problems);
-    let columns = Columns {
-        email: column(Field::Email).unwrap_or_default(),
-        name: column(Field::Name),
-        first_name: column(Field::FirstName),
-        last_name: column(Field::LastName),
-        phone: column(Field::Phone),
-        time_zone: column(Field::TimeZone),
-        role: column(Field::Role),
-        job_title: column(Field::JobTitle),
-        team: column(Field::Team),
-    };
+    let header = with_fields_from_values(&table);
+    let columns = Columns::of(&header, &mut problems);
     let mut people: Vec<Person> = Vec::new();
     // The first row of each address, and its index in `people`.
     let mut seen: BTreeMap<String, (usize, usize)> = BTreeMap::new();
+    let mut teams = TeamNames::default();
     for row in rows {
-        let Some(person) = columns.read(row, country_code, &mut problems) else { continue };
+        let Some(person) = columns.read(row, options, &mut problems) else { continue };
+        for Membership { team, .. } in &person.teams {
+            teams.add(team, row.place(columns.team.unwrap_or_default()));
+        }
         let (first_row, index) = *seen.entry(fold(&person.email)).or_insert((row.number, people.len()));
         match people.get_mut(index) {
             None => people.push(person),
@@ -89,15 +138,95 @@ pub fn read(bytes: &[u8], options: &TableOptions, country_code: Option<u16>) -> 
             ),
         }
     }
-    let mut notes = table.ignored_notes(|column| column.field.is_some());
-    if let Some((code, column)) = country_code.zip(columns.phone) {
-        let is_national = |cell| address::phone(cell, None).is_ok_and(|number| number.country_code.is_none());
-        let count = rows.iter().filter(|row| is_national(row.cell(column))).count();
-        if count > 0 {
-            notes.push(format!("phone numbers that were assumed to have country code +{code}: {count}"));
+    teams.check(options, &mut problems);
+
+    let assumed_code = columns.assumed_code_note(rows, options);
+    let ignored = table.unused_columns(&header, |column| !matches!(column.field, None | Some(Field::Notes)));
+    for column in ignored.iter().filter(|column| column.field.is_none()) {
+        if let Some((content, field)) = influence(
+            column,
+            &table.values(column.index).collect::<Vec<_>>(),
+            &columns,
+            assumed_code.is_some(),
+        ) {
+            problems.add(header.row.place(column.index), unused::explain_influence(column, content, field));
         }
     }
+    let titles: Vec<&Row> = table.titles.iter().collect();
+    let notes = [unused::column_note(&ignored), unused::row_note(&titles), table.sheet_note()];
+    let notes = notes.into_iter().chain([assumed_code]).flatten().collect();
     problems.into_result(People { people, notes })
+}
+
+/// Corrects the headers that have several meanings, going by the values below them.
+fn with_fields_from_values(table: &Table) -> Header {
+    let mut header = table.header.clone();
+    let has_email = header.has(Field::Email);
+    let has_name = [Field::Name, Field::FirstName, Field::LastName].iter().any(|field| header.has(*field));
+    for column in &mut header.columns {
+        let mut values = table.values(column.index);
+        let is_copy = |first: &Column| {
+            first.index < column.index
+                && table.rows.iter().all(|row| row.cell(first.index) == row.cell(column.index))
+        };
+        column.field = match column.field {
+            Some(Field::Login) if !has_email => Some(Field::Email),
+            Some(Field::Login) if !has_name && !values.any(|value| value.contains('@')) => Some(Field::Name),
+            Some(Field::Login) => Some(Field::Notes),
+            // `phone` and `sms` often hold the same number.
+            Some(Field::Phone)
+                if table.header.columns.iter().any(|first| first.field == column.field && is_copy(first)) =>
+            {
+                Some(Field::Notes)
+            }
+            // A column of handles, such as `@ann`, cannot be used to send messages.
+            Some(Field::Slack) if !values.any(|value| slack_id(value).is_ok()) => Some(Field::Notes),
+            Some(Field::CountryCode) if !table.header.has(Field::Phone) => Some(Field::Notes),
+            field => field,
+        };
+    }
+    header
+}
+
+/// What a column that is not read seems to hold, if that affects who can be paged and how, and a name to read it under.
+fn influence(
+    column: &Column,
+    values: &[&str],
+    columns: &Columns,
+    assumes_code: bool,
+) -> Option<(&'static str, Option<&'static str>)> {
+    let most =
+        |fits: &dyn Fn(&str) -> bool| values.iter().filter(|value| fits(value)).count() * 2 >= values.len();
+    let is_named = |words: &[&str]| words.iter().any(|word| fold(&column.header).contains(word));
+    let is_phone = |value: &str| {
+        let is_number =
+            address::phone(value, None).is_ok() && value.bytes().filter(u8::is_ascii_digit).count() > 6;
+        is_number && (value.starts_with('+') || is_named(&["phone", "mobil", "cell", "sms", "tel", "voice"]))
+    };
+    let is_zone = |value: &str| value.contains('/') && address::time_zone(value).is_ok();
+    let is_mixed = values.iter().any(|value| fold(value) != fold(values[0]));
+    if has_word(&column.header, &OTHER_CONTACTS) {
+        None
+    } else if columns.phone.is_none() && most(&is_phone) {
+        Some(("phone numbers", Some("phone")))
+    } else if columns.phone.is_some()
+        && is_named(&["country", "prefix"])
+        && most(&|value| phones::country_code(value).is_ok())
+    {
+        Some(("country codes", Some("country_code")))
+    } else if assumes_code && is_mixed && is_named(&["country"]) {
+        Some(("several countries, which --country-code would give the same calling code", None))
+    } else if columns.time_zone.is_none() && most(&is_zone) {
+        Some(("time zones", Some("zone")))
+    } else if columns.role.is_none() && most(&|value| role(value).is_ok()) {
+        Some(("roles", Some("role")))
+    } else if values.iter().any(|value| INACTIVE.contains(&fold(value).as_str()))
+        || (is_mixed && has_word(&column.header, &STATUS_HEADERS))
+    {
+        Some(("whether a person has left", None))
+    } else {
+        None
+    }
 }
 
 struct Columns {
@@ -106,22 +235,91 @@ struct Columns {
     first_name: Option<usize>,
     last_name: Option<usize>,
     phone: Option<usize>,
+    country_code: Option<usize>,
+    /// From a header such as `Mobile (+44)`.
+    code_in_header: Option<u16>,
+    slack: Option<usize>,
     time_zone: Option<usize>,
     role: Option<usize>,
     job_title: Option<usize>,
     team: Option<usize>,
+    team_role: Option<usize>,
 }
 
 impl Columns {
-    fn read(&self, row: &Row, country_code: Option<u16>, problems: &mut Problems) -> Option<Person> {
-        let mut cell = |column: Option<usize>, parse: &dyn Fn(&str) -> Result<String, String>| {
-            let column = column
-                .filter(|column| !matches!(fold(row.cell(*column)).as_str(), "" | "-" | "–" | "n/a"))?;
-            problems.check(row.place(column), parse(row.cell(column)))
+    fn of(header: &Header, problems: &mut Problems) -> Self {
+        let mut code_in_header = None;
+        for column in
+            header.columns.iter().filter(|column| !matches!(column.field, None | Some(Field::Notes)))
+        {
+            let remark = column.remark.trim_matches(['(', ')', '[', ']', '*', ' ']);
+            let code = phones::country_code(remark).ok().filter(|_| column.field == Some(Field::Phone));
+            code_in_header = code_in_header.or(code);
+            let is_harmless = fold(remark)
+                .split([' ', ',', '/'])
+                .all(|word| word.is_empty() || HARMLESS_REMARKS.contains(&word));
+            // By mapping the column, the user has said what it holds.
+            if code.is_none() && !is_harmless && column.name == column.header {
+                problems.add(header.row.place(column.index), unused::explain_remark(column, remark));
+            }
+        }
+        let mut column = |field| header.column(field, problems).map(|column| column.index);
+        Self {
+            email: column(Field::Email).unwrap_or_default(),
+            name: column(Field::Name),
+            first_name: column(Field::FirstName),
+            last_name: column(Field::LastName),
+            phone: column(Field::Phone),
+            country_code: column(Field::CountryCode),
+            code_in_header,
+            slack: column(Field::Slack),
+            time_zone: column(Field::TimeZone),
+            role: column(Field::Role),
+            job_title: column(Field::JobTitle),
+            team: column(Field::Team),
+            team_role: column(Field::TeamRole),
+        }
+    }
+
+    fn read(&self, row: &Row, options: &Options, problems: &mut Problems) -> Option<Person> {
+        // A number with its own + needs no code, so that the column may hold something else, such as `GB`.
+        let has_national_number = self.phone.is_some_and(|column| phones::is_national(row.cell(column)));
+        let parse_code = |cell: &str| match phones::country_code(cell) {
+            Err(_) if !has_national_number => Ok(None),
+            code => code.map(Some),
         };
-        let (name, first_name, last_name) =
-            (cell(self.name, &text), cell(self.first_name, &text), cell(self.last_name, &text));
-        let name = match (first_name, last_name) {
+        let in_file =
+            read_cell(row, self.country_code, problems, parse_code).flatten().or(self.code_in_header);
+        let code = in_file.map(CountryCode::InFile).or(options.country_code.map(CountryCode::Assumed));
+        let team_role = read_cell(row, self.team_role, problems, team_role);
+        let teams = read_cell(row, self.team, problems, text).unwrap_or_default();
+        let teams = teams
+            .split([',', ';', '|'])
+            .map(|team| options.table.renamed(team.trim()))
+            .filter(|team| !team.is_empty());
+        let person = Person {
+            email: String::new(),
+            name: self.name(row, problems),
+            phone: read_cell(row, self.phone, problems, |number| phones::phone(number, code)),
+            slack: read_cell(row, self.slack, problems, slack_id),
+            time_zone: read_cell(row, self.time_zone, problems, |zone| {
+                Ok(address::regional_time_zone(zone)?)
+            }),
+            role: read_cell(row, self.role, problems, role),
+            job_title: read_cell(row, self.job_title, problems, text),
+            teams: teams.map(|team| Membership { team: team.to_owned(), role: team_role.clone() }).collect(),
+        };
+        let email = match row.cell(self.email) {
+            "" => Err("the row has no email address; add one, or remove the row".to_owned()),
+            email => text(email).and_then(|email| Ok(address::email(&email)?)),
+        };
+        Some(Person { email: problems.check(row.place(self.email), email)?, ..person })
+    }
+
+    fn name(&self, row: &Row, problems: &mut Problems) -> Option<String> {
+        let [name, first_name, last_name] =
+            [self.name, self.first_name, self.last_name].map(|column| read_cell(row, column, problems, text));
+        match (first_name, last_name) {
             (Some(first), Some(last)) => name.or(Some(format!("{first} {last}"))),
             // In `Vorname;Name`, the name is the last name.
             (Some(first), None) => Some(match name {
@@ -135,34 +333,37 @@ impl Columns {
                 None => last,
             }),
             (None, None) => name,
-        };
-        let teams = cell(self.team, &text).unwrap_or_default();
-        let person = Person {
-            email: String::new(),
-            name,
-            phone: cell(self.phone, &|number| phone(number, country_code)),
-            time_zone: cell(self.time_zone, &|zone| Ok(address::time_zone(zone)?)),
-            role: cell(self.role, &role),
-            job_title: cell(self.job_title, &text),
-            teams: teams
-                .split([',', ';'])
-                .map(str::trim)
-                .filter(|team| !team.is_empty())
-                .map(str::to_owned)
-                .collect(),
-        };
-        let email = match row.cell(self.email) {
-            "" => Err("the row has no email address; add one, or remove the row".to_owned()),
-            email => address::email(email).map_err(String::from),
-        };
-        Some(Person { email: problems.check(row.place(self.email), email)?, ..person })
+        }
     }
+
+    fn assumed_code_note(&self, rows: &[Row], options: &Options) -> Option<String> {
+        let (code, phone) = options.country_code.zip(self.phone).filter(|_| self.code_in_header.is_none())?;
+        let has_own_code = |row: &Row| self.country_code.is_some_and(|column| !row.cell(column).is_empty());
+        let count =
+            rows.iter().filter(|row| phones::is_national(row.cell(phone)) && !has_own_code(row)).count();
+        (count > 0).then(|| format!("phone numbers that were assumed to have country code +{code}: {count}"))
+    }
+}
+
+/// `None` if there is no such column, the cell is empty, or a problem was reported.
+fn read_cell<T>(
+    row: &Row,
+    column: Option<usize>,
+    problems: &mut Problems,
+    parse: impl FnOnce(&str) -> Result<T, String>,
+) -> Option<T> {
+    let column =
+        column.filter(|column| !matches!(fold(row.cell(*column)).as_str(), "" | "-" | "–" | "n/a"))?;
+    parse(row.cell(column)).map_err(|message| problems.add_once(row.place(column), message)).ok()
 }
 
 fn text(cell: &str) -> Result<String, String> {
     if ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#ERROR!", "#NOT "].iter().any(|error| cell.starts_with(error))
     {
         return Err(format!("{} is the result of a failed formula; correct the cell", quote(cell)));
+    }
+    if let Some(text) = cell.strip_prefix(STRUCK_THROUGH) {
+        return Err(format!("{} is crossed out; remove the row or the formatting", quote(text)));
     }
     if cell.contains(char::REPLACEMENT_CHARACTER) {
         return Err(format!(
@@ -184,38 +385,24 @@ fn role(cell: &str) -> Result<String, String> {
     })
 }
 
-/// Spreadsheets take phone numbers for quantities: they drop the `+` or the leading zero, and round the rest.
-fn phone(cell: &str, country_code: Option<u16>) -> Result<String, String> {
-    const FIX: &str = "format the column as text, and enter the number with + and its country code";
-    let quoted = quote(cell);
-    let is_number = cell.replace(',', ".").parse::<f64>().is_ok();
-    if is_number
-        && (cell.contains(['e', 'E'])
-            || cell.starts_with('-')
-            || cell.ends_with(".0")
-            || cell.ends_with(".00"))
-    {
-        return Err(format!("the spreadsheet converted this phone number to {quoted}; {FIX}"));
+fn team_role(cell: &str) -> Result<String, String> {
+    let role = fold(cell);
+    if TEAM_ROLES.contains(&role.as_str()) {
+        return Ok(role);
     }
-    let number = address::phone(cell, None)?;
-    if let Some(international) = number.international() {
-        return Ok(international);
-    }
-    let Some(code) = country_code else {
-        return Err(format!("{quoted} has no country code; {FIX}, or add --country-code"));
+    Err(format!("{} is not a team role; use manager, responder or observer", quote(cell)))
+}
+
+/// The ID in `U012AB3CD`, `<@U012AB3CD>` or a link to a profile.
+fn slack_id(cell: &str) -> Result<String, String> {
+    let is_id = |word: &&str| {
+        word.len() >= 9
+            && word.starts_with(['U', 'W'])
+            && word.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit())
     };
-    let digits = &number.number;
-    if !digits.starts_with('0') && (digits.len() > 10 || digits.starts_with(&code.to_string())) {
-        return Err(format!("{quoted} may be an international number that lost its +; {FIX}"));
+    let mut ids = cell.split(|c: char| !c.is_ascii_alphanumeric()).filter(is_id);
+    match (ids.next(), ids.next()) {
+        (Some(id), None) => Ok(id.to_owned()),
+        _ => Err(format!("{} is not a Slack member ID; use one such as U012AB3CD", quote(cell))),
     }
-    // Only North American numbers are written `(415) 555-0100`, and they never start with a zero.
-    let is_north_american = digits.len() == 10 && !digits.starts_with('0');
-    let is_foreign =
-        if code == 1 { !is_north_american } else { is_north_american && cell.find(')') == Some(4) };
-    if is_foreign {
-        return Err(format!("{quoted} does not look like a number of country code {code}; {FIX}"));
-    }
-    address::phone(cell, Some(code))?
-        .international()
-        .ok_or_else(|| format!("{quoted} has no country code; {FIX}"))
 }

@@ -63,6 +63,17 @@ impl Problems {
         }
     }
 
+    /// For a cause that many rows share, and that one change fixes.
+    pub(super) fn add_once(&mut self, place: Place, message: String) {
+        if self.listed.iter().all(|(_, listed)| *listed != message) {
+            self.add(place, message);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.listed.is_empty()
+    }
+
     /// The value, or `None` after adding the error.
     pub(super) fn check<T>(&mut self, place: Place, result: Result<T, impl Into<String>>) -> Option<T> {
         result.map_err(|error| self.add(place, error)).ok()
@@ -74,7 +85,7 @@ impl Problems {
     }
 
     pub(super) fn into_result<T>(self, value: T) -> Result<T, Self> {
-        if self.listed.is_empty() { Ok(value) } else { Err(self) }
+        if self.is_empty() { Ok(value) } else { Err(self) }
     }
 }
 

@@ -2,15 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pd_base::config::nearest;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_wire::rest::shift_import::{SCHEDULES_MAX, SHIFTS_MAX};
 
 use super::directory::Directory;
 use super::header::ROTA;
+use super::plausibility::{self, Covered};
 use super::problems::{Place, Problems, quote};
-use super::table::{Table, check_size};
-use super::{DateOrder, RowLength, TableOptions, calendar, fold, layout};
+use super::slot::Slot;
+use super::table::{ROWS_MAX, Table, check_size};
+use super::{DateOrder, EndDate, Hours, RowLength, TableOptions, calendar, fold, layout};
 
 /// Headers that name a schedule even if it does not exist yet and none of their users do.
 const ROLES: [&str; 11] = [
@@ -27,9 +30,9 @@ const ROLES: [&str; 11] = [
     "level 3",
 ];
 
-/// Limits for the days between two shifts. A wrong year moves a shift by nearly 365 days or more.
-const DISTANCE_DAYS_USUAL: u64 = 90;
-const DISTANCE_DAYS_MAX: u64 = 400;
+/// The number of rows whose meaning is shown, and of shifts for each of them.
+const EXAMPLES_MAX: usize = 3;
+const EXAMPLE_SHIFTS_MAX: usize = 7;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct KnownUser {
@@ -59,6 +62,11 @@ pub struct Options {
     /// When shifts without a time start, in seconds after midnight.
     pub handoff: Option<u32>,
     pub row_length: Option<RowLength>,
+    pub end_date: Option<EndDate>,
+    /// The year of the file's first date. It also confirms a rota that starts far from today.
+    pub year: Option<i16>,
+    /// The daily hours of named shifts, and under `None`, those of all other rows.
+    pub hours: Vec<(Option<String>, Hours)>,
     /// Only calendar events whose title contains this text are shifts.
     pub title_filter: Option<String>,
 }
@@ -71,6 +79,28 @@ pub struct Rota {
     pub ended: usize,
     /// What was assumed or ignored.
     pub notes: Vec<String>,
+    /// The first rows that have not ended.
+    pub examples: Vec<Example>,
+}
+
+/// A row or an event, and what it was read as.
+#[derive(Clone, Debug)]
+pub struct Example {
+    /// Such as `row 2`.
+    pub place: String,
+    pub text: String,
+    pub shifts: Vec<ExampleShift>,
+    pub more_shifts: usize,
+}
+
+#[derive(Clone, Debug)]
+pub struct ExampleShift {
+    pub schedule: String,
+    pub zone: Zone,
+    pub start: Timestamp,
+    pub end: Timestamp,
+    /// `None`: the schedule's layers decide.
+    pub user: Option<KnownUser>,
 }
 
 #[derive(Clone, Debug)]
@@ -90,7 +120,7 @@ pub struct Shift {
     pub start: Timestamp,
     pub end: Timestamp,
     pub user: KnownUser,
-    place: Place,
+    pub(super) place: Place,
 }
 
 /// Reads a CSV, xlsx or iCalendar file.
@@ -108,6 +138,8 @@ pub fn read(bytes: &[u8], account: &Account, options: &Options, now: Timestamp) 
         notes: BTreeSet::new(),
         keeps_labels: false,
         schedules: Vec::new(),
+        covered: BTreeMap::new(),
+        examples: BTreeMap::new(),
         labels: BTreeMap::new(),
         unknown_people: BTreeSet::new(),
         ended: 0,
@@ -116,6 +148,9 @@ pub fn read(bytes: &[u8], account: &Account, options: &Options, now: Timestamp) 
     if calendar::is_calendar(bytes) {
         calendar::read(bytes, &mut builder)?;
     } else {
+        if options.title_filter.is_some() {
+            builder.notes.insert("--match has no effect, because the file is not a calendar".to_owned());
+        }
         layout::read(&Table::read(bytes, &ROTA, &options.table)?, &mut builder)?;
     }
     builder.finish()
@@ -127,6 +162,8 @@ pub(super) struct Entry<'a> {
     pub(super) end: Timestamp,
     pub(super) person: &'a str,
     pub(super) place: Place,
+    /// The row or the title, as it is written.
+    pub(super) source: &'a dyn Fn() -> String,
 }
 
 /// Collects the shifts of a file by schedule.
@@ -140,6 +177,9 @@ pub(super) struct Builder<'a> {
     /// Whether `--schedule` is only for shifts without a label, as with the columns `On call` and `Backup`.
     pub(super) keeps_labels: bool,
     schedules: Vec<ScheduleShifts>,
+    /// By index in `schedules`, in the order of the file.
+    covered: BTreeMap<usize, Vec<Covered>>,
+    examples: BTreeMap<(Place, String), Example>,
     /// The index in `schedules` for each label in the file; `None` if its shifts are not imported.
     labels: BTreeMap<Option<String>, Option<usize>>,
     /// Each is reported once.
@@ -149,11 +189,29 @@ pub(super) struct Builder<'a> {
 }
 
 impl<'a> Builder<'a> {
+    /// Whether the name is one such as `Primary`.
+    pub(super) fn is_role(&self, name: &str) -> bool {
+        ROLES.contains(&fold(name).as_str())
+    }
+
+    fn existing_schedule(&self, name: &str) -> Option<&'a (String, Zone)> {
+        self.account.schedules.iter().find(|(known, _)| fold(known) == fold(name))
+    }
+
     pub(super) fn is_schedule_name(&self, name: &str) -> bool {
-        let name = fold(name);
-        ROLES.contains(&name.as_str())
-            || self.account.schedules.iter().any(|(known, _)| fold(known) == name)
-            || self.options.table.renames.iter().any(|(from, to)| fold(from) == name || fold(to) == name)
+        let folded = fold(name);
+        self.is_role(name)
+            || self.existing_schedule(name).is_some()
+            || self.options.table.renames.iter().any(|(from, to)| fold(from) == folded || fold(to) == folded)
+    }
+
+    /// The schedule that a header names. `None`: it names only days or hours, as `Mon` and `Night` do.
+    pub(super) fn schedule_of(&self, slot: &Slot, header: &str) -> Option<String> {
+        let is_only_slot = slot.label.is_empty() && (self.options.schedule.is_some() || slot.days.len() == 1);
+        if self.existing_schedule(header).is_some() && !is_only_slot {
+            return Some(header.to_owned());
+        }
+        (!slot.label.is_empty()).then(|| self.options.table.renamed(&slot.label).to_owned())
     }
 
     /// The index of the schedule that is called `label` after renaming. `None` if it is ignored or a problem was reported.
@@ -195,7 +253,11 @@ impl<'a> Builder<'a> {
                 quote(name)
             ));
         }
-        let known = self.account.schedules.iter().find(|(known, _)| fold(known) == fold(name));
+        let known = self.existing_schedule(name);
+        let existing = self.account.schedules.iter().map(|(name, _)| name.as_str());
+        if let Some(similar) = nearest(name, existing).filter(|_| known.is_none()) {
+            self.notes.insert(format!("schedule {} is new; did you mean {}?", quote(name), quote(similar)));
+        }
         let (name, zone) =
             known.map_or((name, &self.account.default_zone), |(name, zone)| (name.as_str(), zone));
         self.schedules.push(ScheduleShifts {
@@ -212,18 +274,62 @@ impl<'a> Builder<'a> {
         &self.schedules[schedule].zone
     }
 
-    pub(super) fn add(&mut self, schedule: usize, Entry { start, end, person, place }: Entry<'_>) {
-        let is_nobody = self.directory.is_nobody(person);
-        let covered = &mut self.schedules[schedule];
+    pub(super) fn add(&mut self, schedule: usize, entry: Entry<'_>) {
+        let Entry { start, end, person, place, .. } = entry;
+        let covered = self.covered.entry(schedule).or_default();
+        // A row can stand for a shift on each of many days.
+        if covered.len() == ROWS_MAX {
+            return self
+                .problems
+                .add_once(Place::File, "the file has too many shifts; import a shorter period".to_owned());
+        }
+        covered.push(Covered { start, end, place });
+        let range = &mut self.schedules[schedule];
         // Rows that have ended count too, so that the range has no hole if the current row was removed.
-        covered.start = covered.start.min(start);
-        covered.end = covered.end.max(end);
+        range.start = range.start.min(start);
+        range.end = range.end.max(end);
+        let is_nobody = self.directory.is_nobody(person);
         if end <= self.now {
             self.ended += usize::from(!is_nobody);
-        } else if is_nobody {
-            self.unassigned += 1;
-        } else if let Some(user) = self.find_user(person, place) {
-            self.schedules[schedule].shifts.push(Shift { start, end, user: user.clone(), place });
+            return;
+        }
+        let user = self.find_user(person, place);
+        self.unassigned += usize::from(is_nobody);
+        self.schedules[schedule].shifts.extend(user.map(|user| Shift {
+            start,
+            end,
+            user: user.clone(),
+            place,
+        }));
+        self.add_example(schedule, &entry, user);
+    }
+
+    fn add_example(&mut self, schedule: usize, entry: &Entry<'_>, user: Option<&KnownUser>) {
+        let (place, label) = match entry.place {
+            Place::Cell { row, .. } => (Place::Cell { row, column: 0 }, format!("row {row}")),
+            other => (other, other.to_string()),
+        };
+        if self.examples.len() == EXAMPLES_MAX && self.examples.keys().all(|(kept, _)| *kept < place) {
+            return;
+        }
+        let text = (entry.source)();
+        let example = self.examples.entry((place, text.clone()));
+        let example = example.or_insert(Example { place: label, text, shifts: Vec::new(), more_shifts: 0 });
+        if example.shifts.len() == EXAMPLE_SHIFTS_MAX {
+            example.more_shifts += 1;
+        } else {
+            let ScheduleShifts { name, zone, .. } = &self.schedules[schedule];
+            let Entry { start, end, .. } = *entry;
+            example.shifts.push(ExampleShift {
+                schedule: name.clone(),
+                zone: zone.clone(),
+                start,
+                end,
+                user: user.cloned(),
+            });
+        }
+        if self.examples.len() > EXAMPLES_MAX {
+            self.examples.pop_last();
         }
     }
 
@@ -243,10 +349,29 @@ impl<'a> Builder<'a> {
     }
 
     fn finish(mut self) -> Result<Rota, Problems> {
+        let last_end = self
+            .schedules
+            .iter()
+            .filter(|schedule| schedule.start < schedule.end)
+            .max_by_key(|schedule| schedule.end);
+        let last_end = last_end.map(|schedule| schedule.zone.format(schedule.end));
+        for rows in self.covered.values() {
+            plausibility::check_ended_rows(rows, self.now, &mut self.problems);
+        }
         self.schedules.retain(|schedule| schedule.end > self.now);
         for schedule in &mut self.schedules {
-            schedule.shifts = without_overlaps(std::mem::take(&mut schedule.shifts), &mut self.problems);
-            check_distances(&schedule.shifts, &mut self.problems, &mut self.notes);
+            schedule.shifts =
+                plausibility::without_overlaps(std::mem::take(&mut schedule.shifts), &mut self.problems);
+            plausibility::check_distances(&schedule.shifts, &mut self.problems, &mut self.notes);
+            if let Some(first) = schedule.shifts.first() {
+                plausibility::check_first_shift(
+                    first,
+                    &schedule.zone,
+                    self.options.year,
+                    self.now,
+                    &mut self.problems,
+                );
+            }
         }
         let upcoming: usize = self.schedules.iter().map(|schedule| schedule.shifts.len()).sum();
         if upcoming > SHIFTS_MAX {
@@ -255,52 +380,36 @@ impl<'a> Builder<'a> {
             );
             self.problems.add(Place::File, message);
         }
+        if upcoming == 0 && self.problems.is_empty() {
+            return Err(Problems::of_file(self.explain_no_shifts(last_end)));
+        }
         if self.unassigned > 0 {
             self.notes.insert(format!(
                 "shifts that name nobody are left to the schedule's layers: {}",
                 self.unassigned
             ));
         }
-        let rota =
-            Rota { schedules: self.schedules, ended: self.ended, notes: self.notes.into_iter().collect() };
-        let rota = self.problems.into_result(rota)?;
-        if rota.schedules.is_empty() && rota.ended == 0 {
-            return Err(Problems::of_file("the file has no shifts"));
-        }
-        Ok(rota)
+        self.problems.into_result(Rota {
+            schedules: self.schedules,
+            ended: self.ended,
+            notes: self.notes.into_iter().collect(),
+            examples: self.examples.into_values().collect(),
+        })
     }
-}
 
-/// A shift long after the one before it usually has a mistyped year, and the import would replace everything between them.
-fn check_distances(shifts: &[Shift], problems: &mut Problems, notes: &mut BTreeSet<String>) {
-    for (earlier, later) in shifts.iter().zip(shifts.iter().skip(1)) {
-        let days = later.start.since(earlier.end).as_secs() / 86_400;
-        let distance = format!("starts {days} days after the previous one ({})", earlier.place);
-        if days > DISTANCE_DAYS_MAX {
-            problems
-                .add(later.place, format!("the shift {distance}; correct the year, or import it separately"));
-        } else if days > DISTANCE_DAYS_USUAL {
-            notes.insert(format!("the shift in {} {distance}; check its date", later.place));
+    fn explain_no_shifts(&self, last_end: Option<String>) -> String {
+        let mut message = match (self.unassigned, self.ended, last_end) {
+            (0, 0, _) => "the file has no shifts".to_owned(),
+            (0, _, Some(end)) => {
+                format!("all shifts have ended, the last on {end}; check the dates and their years")
+            }
+            (0, _, None) => "all shifts have ended; check that this is the current calendar".to_owned(),
+            _ => "no upcoming shift names a person; fill in the names".to_owned(),
+        };
+        // What was skipped is often the cause.
+        for note in self.notes.iter().filter(|note| note.starts_with("ignored")) {
+            message = format!("{message}; {note}");
         }
+        message
     }
-}
-
-/// Sorts the shifts, and joins those of one user that overlap. Only one user can be on call for a schedule.
-fn without_overlaps(mut shifts: Vec<Shift>, problems: &mut Problems) -> Vec<Shift> {
-    shifts.sort_by_key(|shift| (shift.start, shift.place));
-    let mut kept: Vec<Shift> = Vec::new();
-    for shift in shifts {
-        match kept.last_mut().filter(|last| shift.start < last.end) {
-            Some(last) if last.user == shift.user => last.end = last.end.max(shift.end),
-            Some(last) => problems.add(
-                shift.place,
-                format!(
-                    "{}'s shift overlaps {}'s ({}); correct the times, or use a separate schedule",
-                    shift.user.name, last.user.name, last.place
-                ),
-            ),
-            None => kept.push(shift),
-        }
-    }
-    kept
 }

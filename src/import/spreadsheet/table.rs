@@ -27,6 +27,16 @@ impl Row {
     pub(super) fn place(&self, column: usize) -> Place {
         Place::Cell { row: self.number, column }
     }
+
+    /// The cells that have a value. A merged cell appears once.
+    pub(super) fn text(&self) -> String {
+        let mut cells: Vec<&str> =
+            self.cells.iter().map(String::as_str).filter(|cell| !cell.is_empty()).collect();
+        if cells.iter().all(|cell| *cell == cells[0]) {
+            cells.truncate(1);
+        }
+        cells.join(" | ")
+    }
 }
 
 /// The rows below a header.
@@ -34,8 +44,11 @@ impl Row {
 pub(super) struct Table {
     pub(super) header: Header,
     pub(super) rows: Vec<Row>,
-    /// The number of rows with content above the header.
-    title_rows: usize,
+    /// The rows above the header.
+    pub(super) titles: Vec<Row>,
+    pub(super) is_workbook: bool,
+    /// The names of the visible sheets that have content, but no table of this kind.
+    other_sheets: Vec<String>,
 }
 
 impl Table {
@@ -73,8 +86,14 @@ impl Table {
     ) -> Result<Self, Problems> {
         let sheets = workbook::read(bytes, options.sheet.as_deref()).map_err(Problems::of_file)?;
         let mut tables = Vec::new();
+        let mut other_sheets = Vec::new();
         for (name, rows) in sheets {
-            tables.extend(Self::from_rows(rows, vocabulary, options).map(|table| (name, table)));
+            let is_empty = rows.is_empty();
+            match Self::from_rows(rows, vocabulary, options) {
+                Some(table) => tables.push((name, table)),
+                None if is_empty => {}
+                None => other_sheets.push(name),
+            }
         }
         if tables.len() > 1 {
             let names: Vec<_> = tables.iter().take(20).map(|(name, _)| quote(name)).collect();
@@ -82,25 +101,40 @@ impl Table {
                 format!("several sheets could be meant ({}); choose one with --sheet", names.join(", "));
             return Err(Problems::of_file(message));
         }
-        tables.pop().map(|(_, table)| table).ok_or_else(|| vocabulary.no_header())
+        let (_, table) = tables.pop().ok_or_else(|| vocabulary.no_header())?;
+        Ok(Self { is_workbook: true, other_sheets, ..table })
     }
 
     fn from_rows(mut rows: Vec<Row>, vocabulary: &Vocabulary, options: &TableOptions) -> Option<Self> {
         let header = Header::find(&rows, vocabulary, options)?;
-        let title_rows = rows.iter().take_while(|row| row.number < header.row.number).count();
+        let titles = rows.iter().take_while(|row| row.number < header.row.number).cloned().collect();
         // Long sheets repeat their header for each month or page.
         rows.retain(|row| row.number > header.row.number && row.cells != header.row.cells);
-        Some(Self { header, rows, title_rows })
+        Some(Self { header, rows, titles, is_workbook: false, other_sheets: Vec::new() })
     }
 
-    /// Says what is not read, so that nothing is dropped silently.
-    pub(super) fn ignored_notes(&self, is_used: impl Fn(&Column) -> bool) -> Vec<String> {
-        let mut notes = Vec::from_iter(self.header.unused_note(&self.rows, is_used));
-        // More than a title could be another table.
-        if self.title_rows > 1 {
-            notes.push(format!("ignored the rows above the header in row {}", self.header.row.number));
+    /// The cells of a column that are not empty.
+    pub(super) fn values(&self, column: usize) -> impl Iterator<Item = &str> {
+        self.rows.iter().map(move |row| row.cell(column)).filter(|cell| !cell.is_empty())
+    }
+
+    /// The columns that have values but are neither read nor ignored on request.
+    pub(super) fn unused_columns(&self, header: &Header, is_read: impl Fn(&Column) -> bool) -> Vec<Column> {
+        let width = self.rows.iter().map(|row| row.cells.len()).max().unwrap_or_default();
+        let mut unused = Vec::new();
+        for index in (0..width).filter(|index| self.values(*index).next().is_some()) {
+            match header.columns.iter().find(|column| column.index == index) {
+                Some(column) if !is_read(column) => unused.push(column.clone()),
+                None if header.row.cell(index).is_empty() => unused.push(Column::without_header(index)),
+                _ => {}
+            }
         }
-        notes
+        unused
+    }
+
+    pub(super) fn sheet_note(&self) -> Option<String> {
+        let names: Vec<String> = self.other_sheets.iter().map(|name| quote(name)).collect();
+        (!names.is_empty()).then(|| format!("ignored sheets: {}", names.join(", ")))
     }
 }
 
@@ -114,9 +148,10 @@ pub(super) fn check_size(bytes: &[u8]) -> Result<(), Problems> {
     Ok(())
 }
 
+/// Follows the name of a file or a sheet.
 pub(super) fn too_many_cells() -> String {
     format!(
-        "the file has more than {ROWS_MAX} rows, {COLUMNS_MAX} columns or {CELLS_MAX} cells; remove what is not needed"
+        "has more than {ROWS_MAX} rows, {COLUMNS_MAX} columns or {CELLS_MAX} cells; remove what is not needed"
     )
 }
 

@@ -1,10 +1,11 @@
-//! Reads the sheets of an xlsx workbook. Dates become Excel's serial numbers, as in a CSV file without formatting.
+//! Reads the sheets of an xlsx workbook. Dates and times become text, in the form of ISO 8601.
 
 use std::collections::BTreeMap;
 use std::io::{self, Cursor, Read as _};
 
-use calamine::{DataRef, Dimensions, Reader as _, SheetType, SheetVisible, Xlsx};
+use calamine::{DataRef, Dimensions, Reader as _, SheetType, SheetVisible, Style, Xlsx};
 
+use super::dates::from_serial;
 use super::fold;
 use super::problems::quote;
 use super::table::{CELLS_MAX, COLUMNS_MAX, ROWS_MAX, Row, clean, too_many_cells};
@@ -16,6 +17,9 @@ const SHEETS_MAX: usize = 100;
 const EPOCH_1904: f64 = 1462.0;
 /// Stands for the value of a formula that no spreadsheet program has evaluated.
 const NOT_CALCULATED: &str = "#NOT CALCULATED (open and save the file)";
+
+/// Precedes the text of a cell that is crossed out.
+pub(super) const STRUCK_THROUGH: &str = "#CROSSED OUT ";
 
 type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 
@@ -31,7 +35,12 @@ pub(super) fn read(bytes: &[u8], wanted: Option<&str>) -> Result<Vec<(String, Ve
     let mut found = Vec::new();
     for sheet in sheets.iter().filter(|sheet| sheet.typ == SheetType::WorkSheet) {
         if wanted.map_or(sheet.visible == SheetVisible::Visible, |name| fold(name) == fold(&sheet.name)) {
-            found.push((sheet.name.clone(), read_sheet(&mut workbook, &sheet.name, &mut budget)?));
+            let rows = read_sheet(&mut workbook, &sheet.name, &mut budget).map_err(|error| {
+                let alternative =
+                    if wanted.is_none() { ", or choose another sheet with --sheet NAME" } else { "" };
+                format!("sheet {} {error}{alternative}", quote(&sheet.name))
+            })?;
+            found.push((sheet.name.clone(), rows));
         }
     }
     if let Some(name) = wanted.filter(|_| found.is_empty()) {
@@ -66,6 +75,11 @@ fn unreadable(error: impl std::fmt::Display) -> String {
     format!("this is not a readable xlsx workbook ({error}); save it as .xlsx or CSV")
 }
 
+/// Follows the name of a sheet.
+fn damaged(error: impl std::fmt::Display) -> String {
+    format!("cannot be read ({error}); save the workbook again")
+}
+
 /// What is left of the limits. Shared strings and merged cells take more memory than they take in the file.
 struct Budget {
     cells: usize,
@@ -85,18 +99,67 @@ impl Budget {
     }
 }
 
+/// The parts of a cell's formatting that change its meaning.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+struct Formatting {
+    shows_time: bool,
+    shows_seconds: bool,
+    is_struck_through: bool,
+}
+
+impl Formatting {
+    fn of(style: &Style) -> Self {
+        let code = style.number_format.as_ref().map_or("", |format| &format.format_code).to_lowercase();
+        Self {
+            shows_time: code.contains("h:m"),
+            shows_seconds: code.contains(":ss"),
+            is_struck_through: style.font.as_ref().is_some_and(|font| font.strikethrough),
+        }
+    }
+}
+
+/// By row and column. calamine gives either formulas or styles in one pass.
+fn read_formatting(
+    workbook: &mut Workbook<'_>,
+    name: &str,
+) -> Result<BTreeMap<(u32, u32), Formatting>, String> {
+    let mut cells = workbook.worksheet_cells_reader(name).map_err(damaged)?;
+    let palette: Vec<Formatting> = cells.styles().iter().map(Formatting::of).collect();
+    let mut found = BTreeMap::new();
+    if palette.iter().all(|formatting| *formatting == Formatting::default()) {
+        return Ok(found);
+    }
+    while let Some((row, column, style)) = cells.next_style_id().map_err(damaged)? {
+        if let Some(formatting) =
+            palette.get(style).filter(|formatting| **formatting != Formatting::default())
+        {
+            found.insert((row, column), *formatting);
+        }
+        if found.len() > CELLS_MAX {
+            return Err(too_many_cells());
+        }
+    }
+    Ok(found)
+}
+
 /// Reads cell by cell, because a whole range would be allocated at the size that the sheet declares.
 fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> Result<Vec<Row>, String> {
     let epoch = if workbook.has_1904_epoch() { EPOCH_1904 } else { 0.0 };
+    let formatting = read_formatting(workbook, name)?;
     let mut rows: BTreeMap<u32, Vec<String>> = BTreeMap::new();
-    let mut cells = workbook.worksheet_cells_reader(name).map_err(unreadable)?;
-    while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(unreadable)? {
-        let text = match cell.value {
+    let mut cells = workbook.worksheet_cells_reader(name).map_err(damaged)?;
+    while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(damaged)? {
+        let formatting = formatting.get(&cell.pos).copied().unwrap_or_default();
+        let mut text = match cell.value {
             DataRef::Empty if cell.formula.is_some() => NOT_CALCULATED.to_owned(),
-            value => text_of(&value, epoch),
+            value => text_of(&value, epoch, formatting),
         };
         if text.is_empty() {
             continue;
+        }
+        // A crossed-out name must not be put on call. People also cross out weeks that are over, so dates stay.
+        if formatting.is_struck_through && (text.contains('@') || !text.contains(char::is_numeric)) {
+            text = format!("{STRUCK_THROUGH}{text}");
         }
         let (row, column) = cell.pos;
         budget.set(rows.entry(row).or_default(), column as usize, text)?;
@@ -105,7 +168,7 @@ fn read_sheet(workbook: &mut Workbook<'_>, name: &str, budget: &mut Budget) -> R
         }
     }
     drop(cells);
-    for merged in workbook.merge_cells_by_sheet_name(name).map_err(unreadable)? {
+    for merged in workbook.merge_cells_by_sheet_name(name).map_err(damaged)? {
         fill_merged(&mut rows, merged, budget)?;
     }
     Ok(rows.into_iter().map(|(index, cells)| Row { number: index as usize + 1, cells }).collect())
@@ -128,7 +191,7 @@ fn fill_merged(
     Ok(())
 }
 
-fn text_of(value: &DataRef<'_>, epoch: f64) -> String {
+fn text_of(value: &DataRef<'_>, epoch: f64, formatting: Formatting) -> String {
     match value {
         DataRef::Empty => String::new(),
         DataRef::SharedString(text) => clean(text),
@@ -141,6 +204,16 @@ fn text_of(value: &DataRef<'_>, epoch: f64) -> String {
             let minutes = (time.as_f64() * 1440.0).round() as u32;
             format!("{:02}:{:02}", minutes / 60, minutes % 60)
         }
-        DataRef::DateTime(date) => (date.as_f64() + epoch).to_string(),
+        DataRef::DateTime(date) => date_text(date.as_f64() + epoch, formatting),
     }
+}
+
+/// Only the format shows whether a whole number means a day or its midnight.
+fn date_text(serial: f64, formatting: Formatting) -> String {
+    let Some((date, seconds)) = from_serial(serial) else { return serial.to_string() };
+    if seconds == 0 && !formatting.shows_time {
+        return date.to_string();
+    }
+    let suffix = if formatting.shows_seconds { ":00" } else { "" };
+    format!("{date} {:02}:{:02}{suffix}", seconds / 3600, seconds / 60 % 60)
 }

@@ -48,6 +48,9 @@ pub struct Plan {
     pub unnamed: Vec<UnmanagedObject>,
     /// Notes about settings that currently have no effect.
     pub notes: Vec<String>,
+    /// The email addresses of the users to create who were deleted or offboarded before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_users: Vec<String>,
 }
 
 crate::rest::envelope::named! {

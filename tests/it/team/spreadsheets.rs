@@ -150,3 +150,54 @@ fn an_empty_phone_and_a_no_break_space() {
         );
     }
 }
+
+#[test]
+fn the_plan_shows_what_was_understood() {
+    let office = office();
+    write(&office, "rota.csv", "Week,Hours,Name\nFeb 4-10,6-10pm,Bob\nFeb 11-17,6-10pm,Dan");
+    let import = "pd import rota rota.csv --schedule evenings --zone Asia/Tokyo --per day --dry-run";
+    has(&office.ends(1, import), &["row 2, column A: `Feb 4-10` has no year", "--year"]);
+    has(
+        &office.run(&format!("{import} --year 2041")),
+        &[
+            "row 2: Feb 4-10 | 6-10pm | Bob\n  evenings: Bob from Mon 4 Feb 2041 18:00 to Mon 4 Feb 2041 22:00",
+            "14 shifts from Mon 4 Feb 2041 18:00 to Sun 17 Feb 2041 22:00",
+        ],
+    );
+    has(&office.ends(1, &format!("{import} --year 2040")), &["all shifts have ended"]);
+
+    let header = "UserName,Email,country_code,personal_mobile,Slack ID,Role,Team,Time zone";
+    write(
+        &office,
+        "eve.csv",
+        &format!("{header}\nEve Lee,eve@example.org,44,7700900123,U012AB3CD,Responder,web,London"),
+    );
+    has(
+        &office.run("pd import people eve.csv --country-code 1"),
+        &[
+            "eve@example.org: Eve Lee, responder, Europe/London",
+            "sms +447700900123",
+            "slack U012AB3CD",
+            "teams: web (responder)",
+        ],
+    );
+    has(&office.run("pd import people eve.csv"), &["nothing to do"]);
+    write(&office, "typo.csv", "Name,Email\nEve Lee,eve@exmaple.org");
+    has(&office.ends(1, "pd import people typo.csv"), &["a second user called Eve Lee"]);
+    has(&office.run("pd user create fay@example.org --zone EST"), &["did you mean America/New_York?"]);
+}
+
+#[test]
+fn an_old_list_does_not_bring_back_an_offboarded_user() {
+    let office = office();
+    write(&office, "old.csv", "Email,Role,Team\nEve@example.org,admin,web");
+    has(&office.run("pd import people old.csv"), &["Eve, admin"]);
+    office.run("pd user offboard eve --yes");
+    has(
+        &office.run("pd import people old.csv"),
+        &["skipped Eve@example.org, who was offboarded", "1 former user skipped"],
+    );
+    assert!(!office.run("pd user list").to_lowercase().contains("eve@"));
+    has(&office.run("pd user create eve@example.org --zone UTC"), &["gets access again"]);
+    has(&office.run("pd import people old.csv"), &["admin", "changed"]);
+}

@@ -5,7 +5,7 @@ use pd_base::zone::Zone;
 use pd_domain::schedule::Span;
 
 use super::event::{self, SkipReason, TimeOff};
-use super::lines::{self, Component, Components, LINES_MAX};
+use super::lines::{self, Component, Components, LINES_MAX, Property};
 use super::times::ZoneNames;
 use super::zones::Zones;
 use super::{OFFS_MAX, WORK, ZONES_MAX, file_context};
@@ -13,13 +13,15 @@ use super::{OFFS_MAX, WORK, ZONES_MAX, file_context};
 /// Whether an event shows as free or busy matters for time off, but not for a shift.
 const AVAILABILITY: [&str; 3] = ["TRANSP", "X-MICROSOFT-CDO-BUSYSTATUS", "X-MICROSOFT-CDO-INTENDEDSTATUS"];
 
-/// An event that is not canceled.
 #[derive(Debug)]
 pub struct ShiftEvent {
     pub title: String,
-    /// Email addresses.
+    /// The email addresses of those who have not declined.
     pub attendees: Vec<String>,
     pub is_all_day: bool,
+    pub is_tentative: bool,
+    /// Why it does not count, such as that it was canceled, as text that follows its title.
+    pub skip_reason: Option<String>,
     /// Why it cannot be read, as text that follows its title.
     pub error: Option<String>,
     occurrences: Vec<TimeOff>,
@@ -68,7 +70,9 @@ pub fn read_shift_events(text: &str, home: &Zone, now: Timestamp) -> Result<Vec<
             Ok(occurrences) => shift_event(&component, occurrences, None),
             Err(SkipReason::Past) => shift_event(&component, Vec::new(), None),
             Err(SkipReason::Unreadable(error)) => shift_event(&component, Vec::new(), Some(error)),
-            Err(SkipReason::Irrelevant(_)) => continue,
+            Err(SkipReason::Irrelevant(reason)) => {
+                ShiftEvent { skip_reason: Some(reason), ..shift_event(&component, Vec::new(), None) }
+            }
         };
         total += event.occurrences.len();
         if total > OFFS_MAX {
@@ -88,11 +92,19 @@ fn shift_event(component: &Component<'_>, occurrences: Vec<TimeOff>, error: Opti
     let start = component.value("DTSTART");
     let is_all_day = !start.contains(['T', 't'])
         || component.value("X-MICROSOFT-CDO-ALLDAYEVENT").eq_ignore_ascii_case("TRUE");
-    let attendees = component.all("ATTENDEE").map(|attendee| attendee.value.to_lowercase());
+    let has_declined = |attendee: &&Property<'_>| {
+        attendee.parameter("PARTSTAT").is_some_and(|reply| reply.eq_ignore_ascii_case("DECLINED"))
+    };
+    let attendees = component
+        .all("ATTENDEE")
+        .filter(|attendee| !has_declined(attendee))
+        .map(|attendee| attendee.value.to_lowercase());
     ShiftEvent {
         title: component.value("SUMMARY").replace("\\n", " ").replace('\\', ""),
         attendees: attendees.map(|address| address.trim_start_matches("mailto:").to_owned()).collect(),
         is_all_day,
+        is_tentative: component.value("STATUS").eq_ignore_ascii_case("TENTATIVE"),
+        skip_reason: None,
         error,
         occurrences,
         is_in_utc: !is_all_day && start.ends_with(['Z', 'z']),

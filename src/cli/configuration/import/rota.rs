@@ -5,7 +5,7 @@ use pd_base::kind::Kind;
 use pd_base::zone::Zone;
 use pd_client::Client;
 use pd_import::spreadsheet::rota::{self, Account, KnownUser, Rota};
-use pd_import::spreadsheet::{DateOrder, RowLength, parse_time_of_day};
+use pd_import::spreadsheet::{DateOrder, EndDate, Hours, RowLength, parse_time_of_day};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::schedule::OverrideCreate;
@@ -20,6 +20,9 @@ use crate::output::{Tone, escape};
 use crate::session::Session;
 use crate::time_args::WallClock;
 
+/// How much of a row the plan shows.
+const EXAMPLE_CHARS_MAX: usize = 120;
+
 const EXAMPLES: &str = "\
 Examples:
   Preview the shifts and their conflicts:
@@ -30,6 +33,9 @@ Examples:
 
   Import the column Primary into the schedule db-primary:
   $ pd import rota rota.csv --column Primary=db-primary
+
+  A Shift column, or columns called Day and Night:
+  $ pd import rota rota.csv --schedule primary --hours Day=08:00-20:00 --hours Night=20:00-08:00
 
   Events with titles such as `On call: Ann`:
   $ pd import rota team.ics --schedule primary --match 'on call'";
@@ -59,6 +65,15 @@ pub(super) struct Args {
     /// Length of a row that has no end [default: detected from the file]
     #[arg(long, value_name = "LENGTH", value_parser = PossibleValuesParser::new(["day", "week"]).map(row_length))]
     per: Option<RowLength>,
+    /// Whether a shift covers an end date that has no time [default: detected from the file]
+    #[arg(long, value_name = "RULE", value_parser = PossibleValuesParser::new(["included", "excluded"]).map(end_date))]
+    end_date: Option<EndDate>,
+    /// Year of the first date, if dates have no year or start far from today
+    #[arg(long, value_parser = clap::value_parser!(i16).range(2000..2100))]
+    year: Option<i16>,
+    /// Daily hours of a named shift, or of all rows without times (repeatable)
+    #[arg(long, value_name = "[SHIFT=]HOURS", value_delimiter = ',', value_parser = parse_hours)]
+    hours: Vec<(Option<String>, Hours)>,
     /// Import only calendar events whose title contains this text
     #[arg(long = "match", value_name = "TEXT")]
     title_filter: Option<String>,
@@ -78,6 +93,16 @@ fn row_length(name: String) -> RowLength {
     if name == "day" { RowLength::Day } else { RowLength::Week }
 }
 
+fn end_date(name: String) -> EndDate {
+    if name == "included" { EndDate::Included } else { EndDate::Excluded }
+}
+
+fn parse_hours(text: &str) -> Result<(Option<String>, Hours), &'static str> {
+    let (name, hours) =
+        text.rsplit_once('=').map_or((None, text), |(name, hours)| (Some(name.to_owned()), hours));
+    Ok((name, Hours::parse(hours).ok_or("expected hours such as 09:00-17:00 or Night=8pm-8am")?))
+}
+
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let bytes = args.source.bytes()?;
     let client = session.client().await?;
@@ -92,6 +117,9 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         date_order: args.date_order,
         handoff: args.at,
         row_length: args.per,
+        end_date: args.end_date,
+        year: args.year,
+        hours: args.hours,
         title_filter: args.title_filter,
     };
     let rota =
@@ -103,7 +131,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 
     let request = endpoints::IMPORT_SHIFTS.send(One(to_request(&rota)));
     let plan = client.one(&request.clone().with(param::DRY_RUN, true)).await?;
-    let described_plan = describe(&rota, &plan);
+    let described_plan = format!("{}\n{}", describe_examples(&rota), describe(&rota, &plan));
     if args.consent.dry.is_set() || plan.effect.unchanged {
         session.out.object(
             "shift_import",
@@ -178,6 +206,25 @@ fn to_request(rota: &Rota) -> ShiftImportCreate {
     ShiftImportCreate { schedules: schedules.collect() }
 }
 
+/// The first rows as they are written, each followed by its shifts.
+fn describe_examples(rota: &Rota) -> String {
+    let mut text = String::new();
+    for example in &rota.examples {
+        let written: String = example.text.chars().take(EXAMPLE_CHARS_MAX).collect();
+        text += &Tone::Faint.paint(&format!("{}: {}", example.place, escape(&written)));
+        text.push('\n');
+        for shift in &example.shifts {
+            let user = shift.user.as_ref().map_or("nobody (the layers decide)", |user| &user.name);
+            let (start, end) = (shift.zone.format(shift.start), shift.zone.format_with_zone(shift.end));
+            text += &format!("  {}: {} from {start} to {end}\n", escape(&shift.schedule), escape(user));
+        }
+        if example.more_shifts > 0 {
+            text += &format!("  and {} more\n", example.more_shifts);
+        }
+    }
+    text
+}
+
 /// A line for each schedule, then who is on call instead of whom, and the conflicts.
 fn describe(rota: &Rota, result: &ShiftImport) -> String {
     let mut lines = Vec::new();
@@ -188,9 +235,10 @@ fn describe(rota: &Rota, result: &ShiftImport) -> String {
             (false, _) => ("~", Tone::Warning),
         };
         lines.push(format!(
-            "{}: {} until {}",
+            "{}: {} from {} to {}",
             tone.paint(&format!("{sign} schedule {}", escape(&changed.name))),
             count_of(read.shifts.len(), "shift"),
+            read.zone.format(read.shifts.first().map_or(read.start, |first| first.start)),
             read.zone.format_with_zone(read.end),
         ));
     }

@@ -81,7 +81,7 @@ pub(crate) fn add_wakers(user: &mut User, phone: Option<&str>, ntfy: Option<&str
     }
 }
 
-fn page_by(user: &mut User, kind: &str, address: &str, urgency: &str, delay: Option<&str>) {
+pub(crate) fn page_by(user: &mut User, kind: &str, address: &str, urgency: &str, delay: Option<&str>) {
     let methods = user.contact_methods.get_or_insert_default();
     if !methods.iter().any(|it| it.kind == kind && it.address == address) {
         methods.push(ContactMethod {

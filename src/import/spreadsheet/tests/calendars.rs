@@ -54,3 +54,18 @@ fn other_events_are_rejected_unless_filtered_out() {
     assert_eq!(read(&file, &filtered), "ops 27-01-11 00:00 27-01-18 00:00 ann");
     assert!(read(file.replace("END:VCALENDAR", ""), &filtered).contains("truncated"));
 }
+
+#[test]
+fn an_event_that_is_titled_with_a_duty_is_the_shift_of_its_attendee() {
+    let event = |title: &str, login: &str| {
+        format!("{WEEK}\nSUMMARY:{title}\nATTENDEE;CN=X:mailto:{login}@example.org")
+    };
+    let one = |title, login| read(calendar(&[&event(title, login)]), &into_ops());
+    assert_eq!(one("Caretaker", "ann"), "ops 27-01-11 00:00 27-01-18 00:00 ann");
+    assert!(one("Caretaker", "zed").contains("user `zed@example.org` not found"));
+    let declined = event("On call", "ann").replace("CN=X", "PARTSTAT=DECLINED");
+    assert!(read(calendar(&[&declined]), &into_ops()).contains("no single attendee who accepted"));
+    assert!(one("Vacation", "ann").contains("looks like time off"));
+    let mixed = read(calendar(&[&event("Caretaker", "ann"), &event("Dentist", "joerg")]), &into_ops());
+    assert!(mixed.contains("--match"), "{mixed}");
+}

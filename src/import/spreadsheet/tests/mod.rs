@@ -2,9 +2,12 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calendars;
+mod meanings;
 mod people;
 mod rotas;
+mod round_trip;
 mod workbooks;
+mod xlsx;
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;

@@ -1,14 +1,13 @@
 //! Lists of people.
 
 use super::check_all;
-use crate::spreadsheet::TableOptions;
-use crate::spreadsheet::people::{Person, read};
+use crate::spreadsheet::people::{Membership, Options, Person, read};
 
 #[test]
 fn the_usual_columns_are_read() {
     let file = "Staff list\n\nVorname;Name;E-Mail;Mobile;Time zone;Role;Team;Desk\n\
                 Ann;Sample;ann@example.org;'+49 151 2345678;Europe/Berlin;Responder;web, db;4";
-    let found = read(file.as_bytes(), &TableOptions::default(), None).unwrap();
+    let found = read(file.as_bytes(), &Options::default()).unwrap();
     let expected = Person {
         email: "ann@example.org".to_owned(),
         name: Some("Ann Sample".to_owned()),
@@ -16,10 +15,11 @@ fn the_usual_columns_are_read() {
         time_zone: Some("Europe/Berlin".to_owned()),
         role: Some("limited_user".to_owned()),
         job_title: None,
-        teams: vec!["web".to_owned(), "db".to_owned()],
+        slack: None,
+        teams: ["web", "db"].map(|team| Membership { team: team.to_owned(), role: None }).to_vec(),
     };
     assert_eq!(found.people, [expected]);
-    assert_eq!(found.notes, ["ignored columns: `Desk`"]);
+    assert_eq!(found.notes, ["ignored columns: `Desk`", "ignored rows: 1 (`Staff list`)"]);
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn mangled_phone_numbers_are_rejected() {
     ];
     check_all(cases.map(|(cell, country_code, expected)| {
         let file = format!("Email;Phone\nann@example.org;{cell}");
-        let got = match read(file.as_bytes(), &TableOptions::default(), country_code) {
+        let got = match read(file.as_bytes(), &Options { country_code, ..Options::default() }) {
             Ok(found) => found.people[0].phone.clone().unwrap_or_else(|| "no phone".to_owned()),
             Err(problems) => problems.lines().join("\n"),
         };
@@ -58,12 +58,57 @@ fn mangled_phone_numbers_are_rejected() {
 }
 
 #[test]
+fn one_country_code_is_not_assumed_for_several_countries() {
+    let file = "Email,Country,Phone\nann@example.org,UK,07700 900123\nbob@example.org,US,415-555-2671";
+    let options = Options { country_code: Some(44), ..Options::default() };
+    assert!(read(file.as_bytes(), &options).unwrap_err().lines()[0].contains("several countries"));
+}
+
+#[test]
 fn every_invalid_cell_is_reported() {
     let file = "Email,Name,Role\nann@example.org,Ann,\nANN@example.org,Anna,\n,Bob,SRE\ncleo,#REF!,";
-    let lines = read(file.as_bytes(), &TableOptions::default(), None).unwrap_err().lines();
+    let lines = read(file.as_bytes(), &Options::default()).unwrap_err().lines();
     let places: Vec<_> = lines.iter().filter_map(|line| line.split(':').next()).collect();
     assert_eq!(
         places,
         ["row 3, column A", "row 4, column A", "row 4, column C", "row 5, column A", "row 5, column B"]
     );
+}
+
+#[test]
+fn each_column_is_read_or_reported() {
+    let cases = [
+        ("country_code,phone_number", "44,7700900123", "+447700900123"),
+        ("country_code,phone_number", "+91,9123456789", "+919123456789"),
+        ("country_code,phone_number", "44,+49 151 2345678", "contradicts the country code 44"),
+        ("country_code,phone_number", "GB,07700 900123", "`GB` is not a calling code"),
+        ("phone,sms", "+447700900123,+447700900123", "+447700900123"),
+        ("phone,sms", "+447700900123,+447700900124", "`sms` means the same as `phone`"),
+        ("Mobile (+44)", "07700 900123", "+447700900123"),
+        ("Mobile (manager)", "+44 7700 900123", "`manager` in the header is not understood"),
+        (
+            "UserName,personal_mobile",
+            "Ann Sample,+44 7700 900123",
+            "Ann Sample\"), phone: Some(\"+447700900123",
+        ),
+        ("Pager", "+44 7700 900123", "seems to hold phone numbers; read it with --column 'Pager=phone'"),
+        ("Slack ID", "<@U012AB3CD>", "slack: Some(\"U012AB3CD\")"),
+        ("Slack", "@ann", "ignored columns: `Slack`"),
+        ("Time zone", "EST", "did you mean America/New_York?"),
+        ("Access", "Admin", "seems to hold roles"),
+        ("Status", "Suspended", "whether a person has left"),
+        ("Team", "paymnets", "row 2, column B: team `paymnets` not found; did you mean `payments`?"),
+        ("Team,Team role", "payments-eu,Observer", "team: \"payments-eu\", role: Some(\"observer\")"),
+    ];
+    let teams = vec!["payments".to_owned(), "payments-us".to_owned()];
+    let options = Options { country_code: Some(1), teams, ..Options::default() };
+    check_all(cases.map(|(header, cells, expected)| {
+        let file = format!("Email,{header}\nann@example.org,{cells}");
+        let got = match read(file.as_bytes(), &options) {
+            Ok(found) => format!("{found:?}"),
+            Err(problems) => problems.lines().join("\n"),
+        };
+        let passed = got.contains(expected);
+        (file, got, passed)
+    }));
 }

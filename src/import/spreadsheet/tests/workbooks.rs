@@ -3,7 +3,7 @@
 use std::io::{Cursor, Write as _};
 
 use super::*;
-use crate::spreadsheet::{TableOptions, people};
+use crate::spreadsheet::people;
 
 fn sample(name: &str) -> Vec<u8> {
     std::fs::read(format!("{}/spreadsheet/tests/samples/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap()
@@ -27,7 +27,7 @@ fn every_program_saves_the_same_rota() {
 #[test]
 fn a_phone_number_in_a_number_cell_is_rejected() {
     let lines =
-        people::read(&sample("people-libreoffice.xlsx"), &TableOptions::default(), None).unwrap_err().lines();
+        people::read(&sample("people-libreoffice.xlsx"), &people::Options::default()).unwrap_err().lines();
     assert!(
         matches!(&lines[..], [line] if line.starts_with("row 3, column C: `491512345670` has no country code")),
         "{lines:?}"

@@ -1,0 +1,71 @@
+//! Phone numbers in spreadsheets, and their country codes.
+
+use pd_base::address;
+
+use super::problems::quote;
+
+/// Where the country code of a national number comes from.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum CountryCode {
+    /// A cell or a header, which is about this number.
+    InFile(u16),
+    /// `--country-code`, which may not fit every row.
+    Assumed(u16),
+}
+
+/// Parses `44`, `+44` or `0044`.
+pub(super) fn country_code(cell: &str) -> Result<u16, String> {
+    let code = cell.trim_start_matches('+').trim().parse().ok().filter(|code| (1..=999).contains(code));
+    code.ok_or_else(|| {
+        format!("{} is not a calling code; use the digits after the +, such as 44", quote(cell))
+    })
+}
+
+pub(super) fn is_national(cell: &str) -> bool {
+    address::phone(cell, None).is_ok_and(|number| number.country_code.is_none())
+}
+
+/// Spreadsheets take phone numbers for quantities: they drop the `+` or the leading zero, and round the rest.
+pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<String, String> {
+    const FIX: &str = "format the column as text, and enter the number with + and its country code";
+    let quoted = quote(cell);
+    let is_number = cell.replace(',', ".").parse::<f64>().is_ok();
+    if is_number
+        && (cell.contains(['e', 'E'])
+            || cell.starts_with('-')
+            || cell.ends_with(".0")
+            || cell.ends_with(".00"))
+    {
+        return Err(format!("the spreadsheet converted this phone number to {quoted}; {FIX}"));
+    }
+    let number = address::phone(cell, None)?;
+    if let Some((own, CountryCode::InFile(code))) = number.country_code.zip(country_code)
+        && own != code
+    {
+        return Err(format!("{quoted} contradicts the country code {code}; correct one of them"));
+    }
+    if let Some(international) = number.international() {
+        return Ok(international);
+    }
+    let digits = &number.number;
+    let (code, may_be_international) = match country_code {
+        None => return Err(format!("{quoted} has no country code; {FIX}, or add --country-code")),
+        Some(CountryCode::InFile(code)) => (code, digits.len() > 10 && digits.starts_with(&code.to_string())),
+        Some(CountryCode::Assumed(code)) => {
+            (code, digits.len() > 10 || digits.starts_with(&code.to_string()))
+        }
+    };
+    if may_be_international && !digits.starts_with('0') {
+        return Err(format!("{quoted} may be an international number that lost its +; {FIX}"));
+    }
+    // Only North American numbers are written `(415) 555-0100`, and they never start with a zero.
+    let is_north_american = digits.len() == 10 && !digits.starts_with('0');
+    let is_foreign =
+        if code == 1 { !is_north_american } else { is_north_american && cell.find(')') == Some(4) };
+    if is_foreign {
+        return Err(format!("{quoted} does not look like a number of country code {code}; {FIX}"));
+    }
+    address::phone(cell, Some(code))?
+        .international()
+        .ok_or_else(|| format!("{quoted} has no country code; {FIX}"))
+}

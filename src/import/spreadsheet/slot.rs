@@ -1,0 +1,338 @@
+//! The days and hours that a header or a shift's name stands for, such as `Mon`, `Weekend` or `Night (20:00-08:00)`.
+
+use jiff::ToSpan as _;
+use jiff::civil::Weekday;
+use pd_base::address;
+
+use super::cell::{Reading, readings};
+use super::dates::{abbreviates, weekday};
+use super::fold;
+use super::periods::{LocalTime, Period, Times, at};
+use super::problems::quote;
+use super::remarks::is_zone_name;
+use super::times::{DAY_SECONDS, Hours};
+use super::unused::has_word;
+
+/// Each team has its own hours for these.
+const PARTS_OF_DAY: [&str; 24] = [
+    "day",
+    "days",
+    "daytime",
+    "night",
+    "nights",
+    "nighttime",
+    "overnight",
+    "morning",
+    "mornings",
+    "afternoon",
+    "afternoons",
+    "evening",
+    "evenings",
+    "early",
+    "late",
+    "am",
+    "pm",
+    "swing",
+    "ooh",
+    "tag",
+    "nacht",
+    "früh",
+    "spät",
+    "nuit",
+];
+const PHRASES_FOR_PARTS: [&str; 5] =
+    ["business hours", "office hours", "working hours", "after hours", "out of hours"];
+const WHOLE_DAY: [&str; 7] = ["all day", "full day", "whole day", "24h", "24 hours", "24 hrs", "24/7"];
+/// Words that name no schedule.
+const FILLERS: [&str; 9] = ["shift", "on", "call", "on-call", "oncall", "duty", "cover", "only", "-"];
+/// With one of these, a header means the opposite of its days or hours.
+const NEGATIONS: [&str; 11] =
+    ["no", "not", "non", "except", "excl", "excluding", "outside", "without", "but", "before", "after"];
+/// With this many weekdays side by side, even `M`, `T`, `W` are days.
+const WEEKDAY_RUN_MIN: usize = 5;
+/// A shift that starts before this time of day belongs to the night before.
+const NIGHT_END: u32 = 4 * 3600;
+/// Bounds the work for one row.
+const DAYS_MAX: usize = 800;
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) struct Slot {
+    /// Empty for all days.
+    pub(super) days: Vec<Weekday>,
+    pub(super) hours: SlotHours,
+    /// The zone of the hours, if the text names one.
+    pub(super) zone: Option<String>,
+    /// The rest of the text, which may name a schedule.
+    pub(super) label: String,
+}
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) enum SlotHours {
+    #[default]
+    Unrestricted,
+    Known(Hours),
+    /// The name of a shift whose hours the file does not give.
+    Unknown(String),
+}
+
+/// The values of `--hours`: a shift's name, or none for all rows, and its hours.
+pub(super) type NamedHours = [(Option<String>, Hours)];
+
+impl Slot {
+    /// Reads a header or a schedule's name.
+    ///
+    /// # Errors
+    /// It mentions a time that is not understood.
+    pub(super) fn parse(text: &str, named: &NamedHours) -> Result<Self, String> {
+        let mut slot = Self::default();
+        let mut rest = text.replace(['(', ')', '[', ']'], " ");
+        if let Some((before, found)) = split_hours(&rest) {
+            slot = found;
+            rest = before.to_owned();
+        } else if mentions_time(text) && find_hours(named, text).is_none() {
+            return Err(format!(
+                "the hours in {} are not understood; write them as 09:00-17:00, Fri 18:00 - Mon 08:00 or 09:00-17:00 America/New_York",
+                quote(text)
+            ));
+        }
+        let mut part_of_day = None;
+        let folded = fold(&rest).replace('-', " ");
+        if let Some(phrase) =
+            PHRASES_FOR_PARTS.iter().find(|phrase| folded.trim_end_matches(" shift") == **phrase)
+        {
+            (part_of_day, rest) = (Some((*phrase).to_owned()), String::new());
+        } else if WHOLE_DAY.contains(&folded.as_str()) {
+            rest = String::new();
+        } else if let Some(days) = parse_days(&rest) {
+            (slot.days, rest) = (days, String::new());
+        }
+        let mut words = Vec::new();
+        for word in rest.split_whitespace() {
+            if let Some(days) = parse_days(word) {
+                slot.days.extend(days);
+            } else if PARTS_OF_DAY.contains(&fold(word).as_str()) {
+                part_of_day = Some(word.to_owned());
+            } else if !FILLERS.contains(&fold(word).as_str()) {
+                words.push(word);
+            }
+        }
+        let given = find_hours(named, text).or_else(|| find_hours(named, part_of_day.as_deref()?));
+        if let Some(hours) = given {
+            slot.hours = SlotHours::Known(hours);
+        } else if let (SlotHours::Unrestricted, Some(name)) = (&slot.hours, part_of_day) {
+            slot.hours = SlotHours::Unknown(name);
+        }
+        if !slot.is_restricted() {
+            return Ok(Self { label: text.to_owned(), ..slot });
+        }
+        // Only the words before a parenthesis can name a schedule.
+        let name = text.split(['(', '[']).next().unwrap_or_default();
+        let is_unexplained = |word: &&&str| {
+            !name.split_whitespace().any(|known| known == **word) || has_word(word, &NEGATIONS)
+        };
+        if let Some(word) = words.iter().find(is_unexplained) {
+            return Err(format!(
+                "{} in {} is not understood; name only the days and hours that are covered, as in `Primary (Mon-Fri 09:00-17:00)`",
+                quote(word),
+                quote(text)
+            ));
+        }
+        Ok(Self { label: words.join(" "), ..slot })
+    }
+
+    /// Reads a cell of a `Shift` column, where any other name is a shift with hours of its own.
+    pub(super) fn of_shift(text: &str, named: &NamedHours) -> Result<Self, String> {
+        let mut slot = Self::parse(text, named)?;
+        let is_whole_day = WHOLE_DAY.contains(&fold(text).replace('-', " ").as_str());
+        let is_filler = fold(text).split(' ').all(|word| word.is_empty() || FILLERS.contains(&word));
+        if !slot.is_restricted() && !is_whole_day && !is_filler {
+            slot.hours = SlotHours::Unknown(text.to_owned());
+        }
+        Ok(slot)
+    }
+
+    /// In `Evening (16:00-00:00)`, `Night (00:00-08:00)`, the night is on the next date. Returns whether that applies.
+    pub(super) fn continue_after_midnight(&mut self, previous: &Self) -> bool {
+        let (SlotHours::Known(own), SlotHours::Known(before)) = (&mut self.hours, &previous.hours) else {
+            return false;
+        };
+        let continues = own.start < before.start
+            && own.start == before.end % DAY_SECONDS
+            && own.start < NIGHT_END
+            && own.start < own.end;
+        if continues {
+            *own = Hours { start: own.start + DAY_SECONDS, end: own.end + DAY_SECONDS };
+        }
+        continues
+    }
+
+    pub(super) fn is_restricted(&self) -> bool {
+        !self.days.is_empty() || self.hours != SlotHours::Unrestricted
+    }
+
+    /// Adds the restrictions of another text about the same shift.
+    pub(super) fn and(&self, other: &Self) -> Self {
+        let hours = if matches!(self.hours, SlotHours::Known(_)) || other.hours == SlotHours::Unrestricted {
+            &self.hours
+        } else {
+            &other.hours
+        };
+        let days = if self.days.is_empty() { &other.days } else { &self.days };
+        Self {
+            days: days.clone(),
+            hours: hours.clone(),
+            zone: self.zone.clone().or(other.zone.clone()),
+            label: self.label.clone(),
+        }
+    }
+
+    /// The shifts in a row. Empty if none of the row's days is one of these days.
+    ///
+    /// # Errors
+    /// The hours are unknown, or contradict the row's.
+    pub(super) fn cut(&self, period: &Period<'_>) -> Result<Vec<(LocalTime, LocalTime)>, String> {
+        let hours = match (&self.hours, period.times) {
+            (SlotHours::Known(own), Times::Daily(other)) if *own != other => return Err(contradiction()),
+            (SlotHours::Known(own), Times::Exact)
+                if at(period.start.civil.date(), own.start) != period.start.civil =>
+            {
+                return Err(contradiction());
+            }
+            (_, Times::Daily(hours)) => Some(hours),
+            (_, Times::Exact) | (SlotHours::Unrestricted, _) => None,
+            (SlotHours::Known(hours), Times::Unstated) => Some(*hours),
+            (SlotHours::Unknown(name), Times::Unstated) => {
+                return Err(format!(
+                    "the hours of the shift {} are not known; add them with --hours {}",
+                    quote(name),
+                    pd_base::encoding::shell_quote(&format!("{name}=HH:MM-HH:MM"))
+                ));
+            }
+        };
+        // `Weekend` next to `Fri 18:00` and `Mon 08:00` is only a name.
+        if (self.days.is_empty() || (period.times == Times::Exact && self.days.len() > 1)) && hours.is_none()
+        {
+            return Ok(vec![(period.start, period.end)]);
+        }
+        let mut shifts: Vec<(LocalTime, LocalTime)> = Vec::new();
+        let days = period.start.civil.series(1.day()).take_while(|day| *day < period.end.civil);
+        for (count, day) in days.enumerate() {
+            if count == DAYS_MAX {
+                return Err(format!("the row covers more than {DAYS_MAX} days; correct its dates"));
+            }
+            if !self.days.is_empty() && !self.days.contains(&day.weekday()) {
+                continue;
+            }
+            let (start, end) = match hours {
+                Some(Hours { start, end }) if end > start => (at(day.date(), start), at(day.date(), end)),
+                Some(Hours { start, end }) => {
+                    (at(day.date(), start), at(day.date(), end).saturating_add(1.day()))
+                }
+                None => (day, day.saturating_add(1.day()).min(period.end.civil)),
+            };
+            match shifts.last_mut().filter(|(_, last_end)| last_end.civil == start) {
+                Some((_, last_end)) => last_end.civil = end,
+                None => shifts.push((
+                    LocalTime { civil: start, ..period.start },
+                    LocalTime { civil: end, ..period.end },
+                )),
+            }
+        }
+        Ok(shifts)
+    }
+}
+
+fn contradiction() -> String {
+    "the row's times contradict the hours of its shift; correct or remove one of them".to_owned()
+}
+
+fn find_hours(named: &NamedHours, name: &str) -> Option<Hours> {
+    let found =
+        named.iter().find(|(known, _)| known.as_deref().is_some_and(|known| fold(known) == fold(name)));
+    found.map(|(_, hours)| *hours)
+}
+
+/// The text before the hours that it ends with, and those hours with their time zone.
+fn split_hours(text: &str) -> Option<(&str, Slot)> {
+    let text = text.trim_end();
+    let with_zone = text.rsplit_once(' ').filter(|(_, last)| is_zone_name(last));
+    let zone = with_zone.map(|(_, name)| address::regional_time_zone(name)).transpose().ok()?;
+    let text = with_zone.map_or(text, |(before, _)| before);
+    let starts = [0].into_iter().chain(text.match_indices(' ').map(|(index, _)| index));
+    starts.take(20).find_map(|index| {
+        let times = text[index..].trim();
+        let (days, hours) =
+            Hours::parse(times).map(|hours| (Vec::new(), hours)).or_else(|| over_several_days(times))?;
+        Some((
+            &text[..index],
+            Slot { days, hours: SlotHours::Known(hours), zone: zone.clone(), label: String::new() },
+        ))
+    })
+}
+
+/// Reads `Fri 18:00 - Mon 08:00` as hours that start on Friday.
+fn over_several_days(text: &str) -> Option<(Vec<Weekday>, Hours)> {
+    let [Reading { start, end: Some(end) }] = readings(text)[..] else { return None };
+    let (from, to) = start.time.zip(end.time).filter(|(from, to)| !from.is_open() && !to.is_open())?;
+    let (first, last) = start.weekday.zip(end.weekday).filter(|_| start.date.or(end.date).is_none())?;
+    let days = match u32::from(last.since(first).unsigned_abs()) {
+        0 if to.seconds <= from.seconds => 7,
+        days => days,
+    };
+    Some((vec![first], Hours { start: from.seconds, end: days * DAY_SECONDS + to.seconds }))
+}
+
+/// Parses `Mon`, `Mon-Fri`, `Sat/Sun`, `Weekdays` or `Weekend`.
+fn parse_days(text: &str) -> Option<Vec<Weekday>> {
+    let text = fold(text);
+    let from_to = |first: Weekday, last: Weekday| {
+        first.cycle_forward().take(usize::from(last.since(first).unsigned_abs()) + 1).collect()
+    };
+    match text.as_str() {
+        "weekday" | "weekdays" => return Some(from_to(Weekday::Monday, Weekday::Friday)),
+        "weekend" | "weekends" | "wochenende" => return Some(from_to(Weekday::Saturday, Weekday::Sunday)),
+        _ => {}
+    }
+    let range = readings(&text).into_iter().find_map(|Reading { start, end }| {
+        let is_plain = [start, end?].iter().all(|half| half.date.is_none() && half.time.is_none());
+        start.weekday.zip(end?.weekday).filter(|_| is_plain)
+    });
+    if let Some((first, last)) = range {
+        return Some(from_to(first, last));
+    }
+    // Two letters are as likely a country or a team.
+    text.split(['/', '&', '+']).map(|word| weekday(word.trim().trim_end_matches('.'), 3)).collect()
+}
+
+/// The weekday of each header, if several consecutive ones are abbreviated weekdays.
+pub(super) fn weekday_run(headers: &[&str]) -> Vec<Option<Weekday>> {
+    let mut found = vec![None; headers.len()];
+    for start in 0..headers.len() {
+        for first in Weekday::Monday.cycle_forward().take(7) {
+            let pairs = headers[start..].iter().zip(first.cycle_forward().take(7));
+            let run: Vec<Weekday> = pairs
+                .take_while(|(header, day)| abbreviates(fold(header).trim_end_matches('.'), *day))
+                .map(|(_, day)| day)
+                .collect();
+            if run.len() >= WEEKDAY_RUN_MIN {
+                for (slot, day) in found[start..].iter_mut().zip(run) {
+                    *slot = Some(day);
+                }
+            }
+        }
+    }
+    found
+}
+
+/// Whether free text contains a time of day, such as `9am` or `18:00`, or hours in parentheses, such as `(9-5)`.
+pub(super) fn mentions_time(text: &str) -> bool {
+    let text = fold(text).replace(" am", "am").replace(" pm", "pm");
+    let mut words = text.split(|c: char| !c.is_alphanumeric() && c != ':');
+    let is_time = |word: &str| {
+        let word = word.trim_matches(':');
+        let is_marked = word.contains(':') || word.ends_with("am") || word.ends_with("pm");
+        is_marked && super::times::parse_time_of_day(word).is_some()
+    };
+    let mut remarks = text.split(['(', ')']).skip(1).step_by(2);
+    words.any(is_time) || remarks.any(|remark| readings(remark).iter().any(Reading::is_hours))
+}

@@ -1,0 +1,294 @@
+//! Cells, headers and columns that have more than one possible meaning.
+
+use super::xlsx::{Cell, workbook};
+use super::*;
+use crate::spreadsheet::{EndDate, Hours, RowLength};
+
+/// `flags` are like those of `pd import rota`. A result that starts with `ops` must be exact; an error only has to contain
+/// the text.
+#[track_caller]
+fn check(cases: &[(&str, &str, &str)]) {
+    check_all(cases.iter().map(|(file, flags, expected)| {
+        let got = read(file, &options(flags));
+        let passed = if expected.starts_with("ops ") { got == *expected } else { got.contains(expected) };
+        (format!("{file}\n{flags}"), got, passed)
+    }));
+}
+
+fn options(flags: &str) -> Options {
+    let mut options = into_ops();
+    for flag in flags.split("--").skip(1) {
+        let (name, value) = flag.trim().split_once(' ').unwrap();
+        let pair = value.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
+        match (name, pair) {
+            ("year", _) => options.year = value.parse().ok(),
+            ("at", _) => options.handoff = crate::spreadsheet::parse_time_of_day(value),
+            ("zone", _) => options.zone = Zone::named(value),
+            ("per", _) => {
+                options.row_length = Some(if value == "day" { RowLength::Day } else { RowLength::Week })
+            }
+            ("end-date", _) => options.end_date = Some(EndDate::Excluded),
+            ("hours", Some((name, hours))) => options.hours.push((Some(name), Hours::parse(&hours).unwrap())),
+            ("hours", None) => options.hours.push((None, Hours::parse(value).unwrap())),
+            (_, pair) => options.table.renames.extend(pair),
+        }
+    }
+    options
+}
+
+#[test]
+fn a_range_of_days_is_never_taken_for_a_year() {
+    let weeks = "ops 27-02-04 00:00 27-02-11 00:00 ann\nops 27-02-11 00:00 27-02-18 00:00 joerg";
+    check(&[
+        (
+            "Week,Name\nFeb 4-10,Ann\nFeb 11-17,Jörg",
+            "",
+            "row 2, column A: `Feb 4-10` has no year; give the year of the first date with --year",
+        ),
+        ("Week,Name\nFeb 4-10,Ann\nFeb 11-17,Jörg", "--year 2027", weeks),
+        ("Week,Name\n4-10 Feb 2027,Ann\n11-17 Feb,Jörg", "", weeks),
+        ("Week (2027),Name\n4.-10.2.,Ann\n11.2.-17.2.,Jörg", "", weeks),
+        ("Week,Name\nFeb 22-28,Ann", "--year 2027", "ops 27-02-22 00:00 27-03-01 00:00 ann"),
+        ("Week,Name\nDec 28-3,Ann", "--year 2026", "ops 26-12-28 00:00 27-01-04 00:00 ann"),
+        ("Date,Name\n\"Feb 26, 27\",Ann", "", "is not a date"),
+        ("Date,Name\n4-10/1,Ann", "", "row 2, column A"),
+        (
+            "Week,Name\n1 Feb,Ann\n25 Jan,Jörg",
+            "--year 2027",
+            "row 3, column A: `25 Jan` has no year and does not follow",
+        ),
+    ]);
+}
+
+#[test]
+fn hours_have_one_reading_or_are_rejected() {
+    let night = "ops 27-01-04 18:00 27-01-05 08:00 ann";
+    check(&[
+        ("Date,Hours,Name\n2027-01-04,6-10pm,Ann", "", "ops 27-01-04 18:00 27-01-04 22:00 ann"),
+        ("Date,Hours,Name\n2027-01-04,9-5pm,Ann", "", "ops 27-01-04 09:00 27-01-04 17:00 ann"),
+        ("Date,Hours,Name\n2027-01-04,9-5,Ann", "", "row 2, column B: `9-5` could be before or after noon"),
+        (
+            "Date,Start,End,Name\n2027-01-04,9:00,5:00,Ann",
+            "",
+            "row 2, column C: `5:00` could be before or after noon",
+        ),
+        ("Date,Start,End,Name\n2027-01-04,6,10pm,Ann", "", "row 2, column B: `6` could be"),
+        ("Date,Hours,Name\n2027-01-04,12h,Ann", "", "`12h` is not a range of hours"),
+        ("Date,Start time,Name\n2027-01-04,18:00-08:00,Ann", "", night),
+        ("Start,Name\n2027-01-04 6pm-8am,Ann", "", night),
+        ("Start,Name\n2027-01-04 18:00-08:00,Ann", "", "could be a range or a time with a UTC offset"),
+        ("Start,End,Name\n2027-01-04 09:00-08:00,2027-01-04 23:00-08:00,Ann", "", night),
+        ("Date,Name\n2027-01-04,Ann", "--hours 18-8", night),
+        ("Start,End,Hours,Name\n2027-01-04,2027-01-06,09:00-17:00,Ann", "", "add --per day"),
+        (
+            "Start,End,Hours,Name\n2027-01-04,2027-01-05,09:00-17:00,Ann",
+            "--per day",
+            "ops 27-01-04 09:00 27-01-04 17:00 ann\nops 27-01-05 09:00 27-01-05 17:00 ann",
+        ),
+    ]);
+}
+
+#[test]
+fn text_in_a_header_is_used_or_rejected() {
+    let file = |remark: &str| format!("Start {remark},End,Name\n2027-01-04 09:00,2027-01-05 09:00,Ann");
+    let tokyo = "ops 27-01-04 01:00 27-01-05 01:00 ann";
+    check(&[
+        (&file("(Tokyo)"), "", tokyo),
+        (&file("[Tokyo time]"), "", tokyo),
+        (&file("UTC"), "", "ops 27-01-04 10:00 27-01-05 10:00 ann"),
+        (
+            &file("(Pacific Time)"),
+            "",
+            "row 1, column A: `Pacific Time` is not a unique time zone; name it with --zone (did you mean America/Los_Angeles?)",
+        ),
+        (&file("(JST)"), "--zone Asia/Tokyo", tokyo),
+        (&file("(head office)"), "", "--column 'Start (head office)=Start'"),
+        (
+            &file("(head office)"),
+            "--column Start (head office)=Start",
+            "ops 27-01-04 09:00 27-01-05 09:00 ann",
+        ),
+        ("Date (mm/dd/yyyy),Name\n03/04/2027,Ann", "", "ops 27-03-04 00:00 27-03-05 00:00 ann"),
+        ("Week (from 9am),Name\n2027-01-04,Ann", "", "ops 27-01-04 09:00 27-01-11 09:00 ann"),
+        ("Week (Mon-Fri),Name\n2027-01-04,Ann", "", "ops 27-01-04 00:00 27-01-09 00:00 ann"),
+        (
+            "Start,End (exclusive),Name\n2027-01-08,2027-01-11,Ann",
+            "",
+            "ops 27-01-08 00:00 27-01-11 00:00 ann",
+        ),
+        (
+            "All times are UTC\nStart,End,Name\n2027-01-04 09:00,2027-01-05 09:00,Ann",
+            "",
+            "row 1, column A: the text mentions the time zone `UTC`",
+        ),
+        (
+            "Date,Name\n2027-01-04,Ann\nHandover is at 9am",
+            "",
+            "row 3, column A: `Handover is at 9am` mentions a time",
+        ),
+    ]);
+}
+
+#[test]
+fn a_midnight_that_a_spreadsheet_added_is_not_a_time() {
+    check(&[
+        ("Date,Name\n2027-01-04 00:00:00,Ann", "--at 09:00", "ops 27-01-04 09:00 27-01-05 09:00 ann"),
+        (
+            "Start,End,Name\n2027-01-04 00:00,2027-01-06 00:00,Ann",
+            "",
+            "ops 27-01-04 00:00 27-01-06 00:00 ann",
+        ),
+        ("Start,End,Name\n2027-01-04 00:00:00,2027-01-10 00:00:00,Ann", "", "add --end-date"),
+        ("Start,End,Name\n2027-01-04,2027-01-11,Ann", "", "add --end-date"),
+        (
+            "Start,End,Name\n2027-01-04,2027-01-11,Ann",
+            "--end-date excluded",
+            "ops 27-01-04 00:00 27-01-11 00:00 ann",
+        ),
+    ]);
+}
+
+#[test]
+fn weekdays_and_named_shifts_are_parts_of_a_row() {
+    let day_and_night = "ops 27-01-04 08:00 27-01-04 20:00 ann\nops 27-01-04 20:00 27-01-05 08:00 joerg";
+    let hours = "--hours Day=8-20 --hours night=8pm-8am";
+    check(&[
+        (
+            "Week commencing,Mon,Tue,Sun\n2027-01-04,Ann,Jörg,Ann",
+            "",
+            "ops 27-01-04 00:00 27-01-05 00:00 ann\nops 27-01-05 00:00 27-01-06 00:00 joerg\nops 27-01-10 00:00 27-01-11 00:00 ann",
+        ),
+        ("Week,Sun,Mon,Tue\n2027-01-04,Ann,Jörg,Ann", "", "later in the week than the first weekday column"),
+        (
+            "Week,Mon-Fri,Weekend\n2027-01-04,Ann,Jörg",
+            "",
+            "ops 27-01-04 00:00 27-01-09 00:00 ann\nops 27-01-09 00:00 27-01-11 00:00 joerg",
+        ),
+        ("Week,Day,Name\n2027-01-04,Tue,Ann", "", "ops 27-01-05 00:00 27-01-06 00:00 ann"),
+        ("Date,Day,Name\n2027-01-09,Sat-Sun,Ann", "", "ops 27-01-09 00:00 27-01-11 00:00 ann"),
+        (
+            "Date,Shift,Name\n2027-01-04,Night,Ann",
+            "",
+            "row 2, column B: the hours of the shift `Night` are not known; add them with --hours",
+        ),
+        ("Date,Shift,Name\n2027-01-04,Day,Ann\n2027-01-04,Night,Jörg", hours, day_and_night),
+        ("Date,Day,Night\n2027-01-04,Ann,Jörg", "", "the hours of the shift `Day` are not known"),
+        ("Date,Day,Night\n2027-01-04,Ann,Jörg", hours, day_and_night),
+        ("Date,Day (08:00-20:00),Night 8pm - 8am\n2027-01-04,Ann,Jörg", "", day_and_night),
+        (
+            "Date,Shift,Start,End,Name\n2027-01-04,A,08:00,20:00,Ann\n2027-01-04,B,20:00,08:00,Jörg",
+            "",
+            day_and_night,
+        ),
+        ("Date,Name\n2027-01-04,Ann\n2027-01-18,Jörg", "", "add --per day or --per week"),
+    ]);
+}
+
+#[test]
+fn a_column_that_may_change_the_result_is_never_ignored() {
+    let file = |header: &str, value: &str| format!("Date,Name,{header}\n2027-01-04,Ann,{value}");
+    let day = "ops 27-01-04 00:00 27-01-05 00:00 ann";
+    check(&[
+        (&file("Ticket", "4711"), "", day),
+        (&file("Last updated", "2026-12-01 10:30"), "", day),
+        (
+            &file("Cover from", "18:00"),
+            "",
+            "row 1, column C: the column `Cover from` is not read, but seems to hold times",
+        ),
+        (&file("Last day", "2027-01-08"), "", "--column 'Last day=end'"),
+        (&file("Type", "Night"), "", "seems to hold the names of shifts"),
+        (&file("Region", "Asia/Tokyo"), "", "seems to hold time zones"),
+        (&file("Days", "3"), "", "how long shifts last"),
+        (&file("Status", "Cancelled"), "", "whether a row counts"),
+        (&file("Status", "Cancelled"), "--column Status=", day),
+        (&file("Swapped with", "Jörg"), "", "may replace others"),
+        ("Schedule,Date,Name,Backup\nops,2027-01-04,Ann,Jörg", "", "seems to hold people"),
+        ("Date,Start,End,Name\n2027-01-04,2027-01-05 09:00,17:00,Ann", "", "contradicts"),
+        ("Date,Name\n2027-01-04,Jörg <ann@example.org>", "", "does not match the email address"),
+    ]);
+}
+
+#[test]
+fn no_shifts_or_distant_shifts_are_not_a_success() {
+    check(&[
+        ("Date,Name\n2010-02-04,Ann", "", "all shifts have ended, the last on Fri 5 Feb 2010"),
+        ("Date,Name\n2027-02-04,TBD", "", "no upcoming shift names a person"),
+        (
+            "Date,Name\n2028-02-22,Ann",
+            "",
+            "416 days from now; correct the year, or confirm it with --year 2028",
+        ),
+        ("Date,Name\n2028-02-22,Ann", "--year 2028", "ops 28-02-22 00:00 28-02-23 00:00 ann"),
+        (
+            "Week,Name\n2027-01-04,Ann\n2026-01-11,Jörg\n2027-01-18,Ann",
+            "",
+            "row 3, column B: the shift is about a year before",
+        ),
+        ("Start,End,Name\n2027-01-04,2027-01-10,Ann\n2027-01-11,2028-01-17,Jörg", "", "lasts 372 days"),
+    ]);
+}
+
+#[test]
+fn a_workbook_names_the_sheet_that_is_too_large_and_rejects_crossed_out_names() {
+    let rota = |name: Cell| {
+        [vec!["Date".into(), "Name".into()], vec![Cell::Date(jiff::civil::date(2027, 1, 4)), name]]
+    };
+    let year = [vec![Cell::from("x"); 366]];
+    let file = workbook(&[("Rota", &rota("Ann".into())), ("Leave", &year)]);
+    let error = read(&file, &into_ops());
+    assert!(error.starts_with("sheet `Leave` has more than") && error.contains("--sheet"), "{error}");
+    let mut chosen = into_ops();
+    chosen.table.sheet = Some("rota".to_owned());
+    assert_eq!(read(&file, &chosen), "ops 27-01-04 00:00 27-01-05 00:00 ann");
+    let crossed_out = read(workbook(&[("Rota", &rota(Cell::CrossedOut("Ann".to_owned())))]), &into_ops());
+    assert!(crossed_out.starts_with("row 2, column B: `Ann` is crossed out"), "{crossed_out}");
+}
+
+#[test]
+fn a_header_that_restricts_shifts_is_understood_in_full() {
+    let weekend = "ops 27-01-09 00:00 27-01-11 00:00 ann";
+    check(&[
+        (
+            "Week,On call (excl. weekends)\n2027-01-04,Ann",
+            "",
+            "`excl.` in `(excl. weekends)` is not understood",
+        ),
+        ("Week,On call (outside 09:00-17:00)\n2027-01-04,Ann", "", "`outside` in"),
+        ("Week,ops except weekends\n2027-01-04,Ann", "", "`except` in"),
+        ("Week,ops (weekends only)\n2027-01-04,Ann", "", weekend),
+        ("Week,Name,Days\n2027-01-04,Ann,Sat-Sun", "", weekend),
+        ("Week,Fri 18:00 - Mon 08:00\n2027-01-04,Ann", "", "ops 27-01-08 18:00 27-01-11 08:00 ann"),
+        (
+            "Date,ops (09:00-17:00 America/New_York)\n2027-01-04,Ann",
+            "",
+            "ops 27-01-04 15:00 27-01-04 23:00 ann",
+        ),
+        (
+            "Date,Evening (16:00-00:00),Night (00:00-08:00)\n2027-01-04,Ann,Jörg",
+            "",
+            "ops 27-01-04 16:00 27-01-05 00:00 ann\nops 27-01-05 00:00 27-01-05 08:00 joerg",
+        ),
+        ("Week ending,Name\nSun 10 Jan 2027,Ann", "", "ops 27-01-04 00:00 27-01-11 00:00 ann"),
+        ("Week,Primary,Primary\n2027-01-04,Ann,Jörg", "", "several columns have the header `Primary`"),
+    ]);
+}
+
+#[test]
+fn typos_do_not_change_what_the_other_rows_mean() {
+    check(&[
+        (
+            "Date,Name\n2027-01-04,Ann\n2027-01-11,Jörg\n2027-01-19,Ann\n2027-01-25,Jörg",
+            "",
+            "check for a mistyped date",
+        ),
+        ("Date,Name\nMon 4 Jan,Ann\nMon 12 Jan,Jörg", "", "row 3, column A: `Mon 12 Jan` is a Tuesday"),
+        ("Week,Name\nDec 28 - Jan 3,Ann\nJan 4-10,Jörg", "", "such as --year 2026"),
+        (
+            "Week,ops,Database\n2027-01-04,Ann,Tom",
+            "",
+            "`Database` is not read, but seems to hold people who are not users",
+        ),
+        ("Week,ops,Out of office\n2027-01-04,Ann,Jörg", "", "may replace others or be absent"),
+    ]);
+}

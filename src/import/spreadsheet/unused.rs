@@ -1,0 +1,270 @@
+//! Accounts for the parts of a table that are not read. Each is named in a note, or rejected if it may change the result.
+
+use pd_base::encoding::shell_quote;
+
+use super::cell::readings;
+use super::fold;
+use super::header::{Column, Field};
+use super::problems::{Place, quote};
+use super::remarks::{is_zone_name, mentioned_zone};
+use super::rota::Builder;
+use super::slot::{Slot, mentions_time};
+use super::table::{Row, Table};
+
+/// Headers of columns that give a shift's length.
+const LENGTHS: [&str; 8] = ["duration", "length", "days", "nights", "weeks", "hours", "hrs", "dauer"];
+const RECURRENCE: [&str; 6] = ["repeat", "repeats", "recurrence", "recurring", "frequency", "rrule"];
+/// Headers of columns with a flag, and values, that may say that a row does not count.
+const FLAGS: [&str; 7] = ["active", "enabled", "confirmed", "approved", "canceled", "cancelled", "deleted"];
+const INACTIVE: [&str; 16] = [
+    "canceled",
+    "cancelled",
+    "declined",
+    "rejected",
+    "deleted",
+    "tentative",
+    "draft",
+    "proposed",
+    "pending",
+    "swapped",
+    "off",
+    "leave",
+    "vacation",
+    "pto",
+    "sick",
+    "unavailable",
+];
+/// The people in such a column replace the one on call, or are absent.
+const NOT_ON_CALL: [&str; 21] = [
+    "sick",
+    "swap",
+    "swaps",
+    "swapped",
+    "override",
+    "replacement",
+    "replaced",
+    "substitute",
+    "covered",
+    "leave",
+    "away",
+    "off",
+    "absent",
+    "vacation",
+    "holiday",
+    "holidays",
+    "pto",
+    "ooo",
+    "unavailable",
+    "by",
+    "vertretung",
+];
+/// Headers of columns whose capitalized values are not people.
+const NOT_PEOPLE: [&str; 14] = [
+    "team",
+    "status",
+    "month",
+    "quarter",
+    "location",
+    "site",
+    "office",
+    "region",
+    "department",
+    "service",
+    "type",
+    "holiday",
+    "holidays",
+    "event",
+];
+/// A time next to one of these is not that of a shift.
+const TIMESTAMPS: [&str; 6] = ["updated", "modified", "printed", "generated", "exported", "created"];
+/// Maximum number of title and caption rows that are quoted.
+const QUOTED_ROWS_MAX: usize = 5;
+/// Looking for the name of a city in a row is slow.
+const CHECKED_ROWS_MAX: usize = 500;
+
+/// What the columns that are read say about every row.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stated {
+    pub(super) has_schedule_columns: bool,
+    pub(super) start_time: bool,
+    pub(super) end: bool,
+    pub(super) end_time: bool,
+    pub(super) zone: bool,
+}
+
+/// Why the people in a column cannot be taken for a schedule.
+pub(super) fn doubt_about_people(column: &Column) -> Option<String> {
+    let is_doubtful = has_word(&column.name, &NOT_ON_CALL)
+        || ["out", "out of office", "cover", "cover for", "covering"].contains(&fold(&column.name).as_str());
+    is_doubtful.then(|| {
+        format!(
+            "the people in {} may replace others or be absent; put the person on call into the row and {}, or make it a schedule with --column {}",
+            quote(&column.name),
+            how_to_ignore(column), shell_quote(&format!("{0}={0}", column.header))
+        )
+    })
+}
+
+/// Checks the columns of a rota that are not read.
+pub(super) fn check_columns(table: &Table, unused: &[Column], stated: Stated, builder: &mut Builder<'_>) {
+    for column in unused
+        .iter()
+        .filter(|column| !matches!(column.field, Some(Field::Notes | Field::Phone | Field::Week)))
+    {
+        let values: Vec<&str> = table.values(column.index).collect();
+        let unknown_people = || {
+            holds_unknown_people(column, &values, stated, builder)
+                .then_some(("people who are not users", Some(column.header.as_str())))
+        };
+        if let Some((content, field)) =
+            influence(&column.name, &values, stated, builder).or_else(unknown_people)
+        {
+            builder
+                .problems
+                .add(table.header.row.place(column.index), explain_influence(column, content, field));
+        }
+    }
+}
+
+/// What a column seems to hold, if that affects who is on call when, and the name under which it could be read.
+fn influence(
+    header: &str,
+    values: &[&str],
+    stated: Stated,
+    builder: &Builder<'_>,
+) -> Option<(&'static str, Option<&'static str>)> {
+    let most =
+        |fits: &dyn Fn(&str) -> bool| values.iter().filter(|value| fits(value)).count() * 2 >= values.len();
+    let any = |fits: &dyn Fn(&str) -> bool| values.iter().any(|value| fits(value));
+    let has_exact_times = stated.start_time && stated.end_time;
+    // Ticket numbers and amounts can be read as times too.
+    let is_time = |value: &str| {
+        value.parse::<f64>().is_err()
+            && readings(value).iter().any(|reading| reading.start.time.is_some() || reading.end.is_some())
+    };
+    let is_date = |value: &str| {
+        value.parse::<f64>().is_err() && readings(value).iter().any(|reading| reading.start.date.is_some())
+    };
+    let is_shift = |value: &str| {
+        Slot::parse(value, &builder.options.hours).is_ok_and(|slot| slot.hours != Default::default())
+    };
+    let is_mixed = values.iter().any(|value| fold(value) != fold(values[0]));
+    if has_word(header, &TIMESTAMPS) {
+        None
+    } else if !has_exact_times && most(&is_time) {
+        Some(("times", Some("time")))
+    } else if !stated.end && most(&is_date) {
+        Some(("dates", Some("end")))
+    } else if !has_exact_times && (most(&is_shift) || has_word(header, &["shift"])) {
+        Some(("the names of shifts", Some("shift")))
+    } else if !stated.zone && most(&is_zone_name) {
+        Some(("time zones", Some("zone")))
+    } else if most(&|value| builder.directory.knows(value)) {
+        Some(("people", None))
+    } else if is_mixed && most(&|value| builder.is_schedule_name(value)) {
+        Some(("the names of schedules", Some("schedule")))
+    } else if (!stated.end && has_word(header, &LENGTHS)) || has_word(header, &RECURRENCE) {
+        Some(("how long shifts last or repeat", None))
+    } else if any(&|value| INACTIVE.contains(&fold(value).as_str())) || (is_mixed && has_word(header, &FLAGS))
+    {
+        Some(("whether a row counts", None))
+    } else {
+        None
+    }
+}
+
+/// Whether a column looks like a schedule, although none of its names is that of a user.
+fn holds_unknown_people(column: &Column, values: &[&str], stated: Stated, builder: &Builder<'_>) -> bool {
+    let is_name = |value: &&str| {
+        let mut words = value.split_whitespace();
+        let is_word = |word: &str| word.starts_with(char::is_uppercase) && !word.contains(char::is_numeric);
+        value.contains('@') || (words.clone().count() <= 3 && words.all(is_word))
+    };
+    let is_misspelled = || values.iter().take(3).all(|value| builder.directory.similar(value).is_some());
+    !has_word(&column.header, &NOT_PEOPLE)
+        && values.iter().all(is_name)
+        && (stated.has_schedule_columns || is_misspelled())
+}
+
+/// The error for a column that is not read but holds `content`, and could be read under the name `field`.
+pub(super) fn explain_influence(column: &Column, content: &str, field: Option<&str>) -> String {
+    if column.header.is_empty() {
+        return format!(
+            "the column has no header, but seems to hold {content}; add a header, or remove the column"
+        );
+    }
+    let fix = match field {
+        Some(field) => {
+            format!("read it with --column {}", shell_quote(&format!("{}={field}", column.header)))
+        }
+        None => "apply it to the other columns".to_owned(),
+    };
+    format!(
+        "the column {} is not read, but seems to hold {content}; {fix}, or {}",
+        quote(&column.header),
+        how_to_ignore(column)
+    )
+}
+
+/// The error for text in a header that is not understood.
+pub(super) fn explain_remark(column: &Column, remark: &str) -> String {
+    let plain = column.header.strip_suffix(&column.remark).unwrap_or(&column.header).trim();
+    format!(
+        "{} in the header is not understood; if it changes nothing, add --column {}",
+        quote(remark),
+        shell_quote(&format!("{}={plain}", column.header))
+    )
+}
+
+pub(super) fn how_to_ignore(column: &Column) -> String {
+    format!("ignore it with --column {}", shell_quote(&format!("{}=", column.header)))
+}
+
+/// Checks the titles, captions and footnotes of a rota.
+pub(super) fn check_rows<'r>(rows: impl Iterator<Item = &'r Row>, stated: Stated, builder: &mut Builder<'_>) {
+    let options = builder.options;
+    let knows_times = stated.start_time || options.handoff.is_some() || !options.hours.is_empty();
+    let rows: Vec<&Row> = rows.collect();
+    for row in rows.iter().take(CHECKED_ROWS_MAX) {
+        let text = row.text();
+        let place = Place::Cell {
+            row: row.number,
+            column: row.cells.iter().take_while(|cell| cell.is_empty()).count(),
+        };
+        if has_word(&text, &TIMESTAMPS) {
+            continue;
+        }
+        if let Some(zone) = mentioned_zone(&text).filter(|_| !stated.zone) {
+            let message =
+                format!("the text mentions the time zone {}; name the file's zone with --zone", quote(&zone));
+            builder.problems.add(place, message);
+        }
+        if !knows_times && mentions_time(&text) {
+            let message = format!(
+                "{} mentions a time, but the rows have none; add the handoff time with --at, or daily hours with --hours",
+                quote(&text)
+            );
+            builder.problems.add(place, message);
+        }
+    }
+    builder.notes.extend(row_note(&rows));
+}
+
+pub(super) fn row_note(rows: &[&Row]) -> Option<String> {
+    let quoted =
+        rows.iter().take(QUOTED_ROWS_MAX).map(|row| format!("{} ({})", row.number, quote(&row.text())));
+    let mut listed: Vec<String> = quoted.collect();
+    if rows.len() > QUOTED_ROWS_MAX {
+        listed.push(format!("and {} more", rows.len() - QUOTED_ROWS_MAX));
+    }
+    (!listed.is_empty()).then(|| format!("ignored rows: {}", listed.join(", ")))
+}
+
+pub(super) fn column_note(unused: &[Column]) -> Option<String> {
+    let names: Vec<String> = unused.iter().map(Column::describe).collect();
+    (!names.is_empty()).then(|| format!("ignored columns: {}", names.join(", ")))
+}
+
+pub(super) fn has_word(text: &str, words: &[&str]) -> bool {
+    fold(text).split(|c: char| !c.is_alphanumeric()).any(|word| words.contains(&word))
+}

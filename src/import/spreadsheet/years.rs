@@ -1,0 +1,188 @@
+//! Completes the dates of each row: a missing month or year comes from the other end of the range, the weekday, or the
+//! row before.
+
+use jiff::ToSpan as _;
+use jiff::civil::Date;
+
+use super::dates::{DateOrder, PartialDate, on_or_after};
+use super::problems::{Place, Problems, quote};
+use super::written::{Boundary, WrittenPeriod};
+
+/// A date without a year is trusted to follow the row before only within this many days.
+const STEP_DAYS_MAX: i32 = 92;
+/// Such dates cannot cover much more than a year, or rows that are sorted by name would be spread over several.
+const SPAN_DAYS_MAX: i32 = 390;
+
+/// A row with its dates.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Dated<'a> {
+    pub(super) period: WrittenPeriod<'a>,
+    pub(super) start: Date,
+    pub(super) end: Option<Date>,
+}
+
+type Error = (Place, String);
+
+pub(super) struct DateResolver {
+    pub(super) order: DateOrder,
+    pub(super) today: Date,
+    /// Whether a date is the last day of its week.
+    pub(super) is_week_ending: bool,
+    /// The year of the file's first date, if the user gave it.
+    pub(super) year: Option<i16>,
+    /// The file's first date, once it is known.
+    pub(super) first: Option<Date>,
+}
+
+impl DateResolver {
+    /// `periods` are those of one schedule, in the order of the file.
+    pub(super) fn resolve<'a>(
+        &mut self,
+        periods: &[WrittenPeriod<'a>],
+        problems: &mut Problems,
+    ) -> Vec<Dated<'a>> {
+        let mut rows: Vec<Dated<'a>> = Vec::new();
+        let mut previous = None;
+        for period in periods {
+            match self.dates(period, previous) {
+                Ok((start, end)) => {
+                    previous = Some(start);
+                    self.first.get_or_insert(start);
+                    let is_last_day =
+                        self.is_week_ending && period.end.is_none_or(|end| end.written.date.is_none());
+                    rows.push(with_weekdays(
+                        *period,
+                        if is_last_day { start.saturating_sub(6.days()) } else { start },
+                        end,
+                    ));
+                }
+                // Without a first year, every row has the same problem.
+                Err((place, message)) if self.first.is_none() && !period.has_year() => {
+                    problems.add(place, message);
+                    break;
+                }
+                Err((place, message)) => problems.add(place, message),
+            }
+        }
+        rows
+    }
+
+    fn dates(
+        &self,
+        period: &WrittenPeriod<'_>,
+        previous: Option<Date>,
+    ) -> Result<(Date, Option<Date>), Error> {
+        let mut start = period.start;
+        start.written.weekday.take_if(|_| period.is_day_of_week);
+        let mut from = self.partial(&start)?;
+        let end = period.end.filter(|end| end.written.date.is_some());
+        let mut to = end.as_ref().map(|end| self.partial(end)).transpose()?;
+        if let Some(to) = &mut to {
+            share_month(&mut from, to);
+            from.year = from.year.or(to.year.map(|year| year - years_between(from, *to)));
+        }
+        let year = match from.year {
+            Some(year) => year,
+            None => self.missing_year(&start, from, previous)?,
+        };
+        let start_date = on_weekday(&start, from, year)?;
+        let end_date = end
+            .zip(to)
+            .map(|(end, to)| on_weekday(&end, to, to.year.unwrap_or(year + years_between(from, to))));
+        Ok((start_date, end_date.transpose()?))
+    }
+
+    fn partial(&self, boundary: &Boundary<'_>) -> Result<PartialDate, Error> {
+        boundary.written.date.and_then(|date| date.in_order(self.order)).ok_or_else(|| {
+            let message = format!(
+                "{} is not a valid date as {}, the order used for this file; write it as YYYY-MM-DD",
+                quote(boundary.text),
+                self.order.name()
+            );
+            (boundary.place, message)
+        })
+    }
+
+    fn missing_year(
+        &self,
+        boundary: &Boundary<'_>,
+        date: PartialDate,
+        previous: Option<Date>,
+    ) -> Result<i16, Error> {
+        let around = |year: i16| (year - 1..=year + 1).filter_map(move |year| date.in_year(year));
+        let error = |fix: &str| (boundary.place, format!("{} has no year{fix}", quote(boundary.text)));
+        let days = |from: Date, to: Date| (to - from).get_days();
+        let following = self.first.and_then(|first| {
+            let follows = |date: &Date| match previous {
+                Some(previous) => (0..=STEP_DAYS_MAX).contains(&days(previous, *date)),
+                // The first row of another schedule.
+                None => days(first, *date).abs() <= STEP_DAYS_MAX,
+            };
+            around(previous.unwrap_or(first).year())
+                .find(follows)
+                .filter(|date| days(first, *date) <= SPAN_DAYS_MAX)
+        });
+        if let Some(year) = following.map(Date::year).or(self.year.filter(|_| self.first.is_none())) {
+            return Ok(year);
+        }
+        // A date falls on a different weekday in each of three consecutive years.
+        if let Some(weekday) = boundary.written.weekday {
+            let found = around(self.today.year()).find(|date| date.weekday() == weekday);
+            return found
+                .map(Date::year)
+                .ok_or_else(|| error(", and its weekday fits no recent one; add --year"));
+        }
+        if self.first.is_some() {
+            return Err(error(" and does not follow the row before; add years, or sort by date"));
+        }
+        let nearest =
+            around(self.today.year()).min_by_key(|date| days(self.today, *date).abs()).unwrap_or(self.today);
+        Err(error(&format!(
+            "; give the year of the first date with --year, such as --year {}",
+            nearest.year()
+        )))
+    }
+}
+
+/// Completes `4-10 Feb`, `Feb 4-10` and `Jan 28-3`.
+fn share_month(from: &mut PartialDate, to: &mut PartialDate) {
+    let step = i8::from(to.day < from.day);
+    from.month = from.month.or(to.month.map(|month| (month + 11 - step) % 12 + 1));
+    to.month = to.month.or(from.month.map(|month| (month - 1 + step) % 12 + 1));
+}
+
+/// 1 for `28 Dec - 3 Jan`. A range that would last most of a year is more likely a mistake, and is rejected later.
+fn years_between(from: PartialDate, to: PartialDate) -> i16 {
+    i16::from(from.month.zip(to.month).is_some_and(|(from, to)| from - to >= 6))
+}
+
+/// The date in this year, provided that it falls on the weekday that is written next to it.
+fn on_weekday(boundary: &Boundary<'_>, date: PartialDate, year: i16) -> Result<Date, Error> {
+    let text = quote(boundary.text);
+    let date = date
+        .in_year(year)
+        .ok_or_else(|| (boundary.place, format!("{text} is not a date in {year}; correct it")))?;
+    if boundary.written.weekday.is_some_and(|weekday| weekday != date.weekday()) {
+        let message =
+            format!("{text} is a {}, not the weekday given; correct one of them", date.strftime("%A"));
+        return Err((boundary.place, message));
+    }
+    Ok(date)
+}
+
+/// Finds the days that are given only as weekdays.
+fn with_weekdays(period: WrittenPeriod<'_>, start: Date, end: Option<Date>) -> Dated<'_> {
+    let start = period
+        .start
+        .written
+        .weekday
+        .filter(|_| period.is_day_of_week)
+        .map_or(start, |weekday| on_or_after(start, weekday));
+    let end_weekday = period.end.and_then(|end| end.written.weekday);
+    // `Mon-Mon` is a week, but `Mon 09:00 - Mon 17:00` is not.
+    let time = |boundary: &Boundary<'_>| boundary.written.time.map(|time| time.seconds);
+    let is_later_that_day =
+        period.end.is_some_and(|end| time(&period.start).is_some() && time(&end) > time(&period.start));
+    let earliest = if is_later_that_day { start } else { start.saturating_add(1.day()) };
+    Dated { period, start, end: end.or(end_weekday.map(|weekday| on_or_after(earliest, weekday))) }
+}
