@@ -14,6 +14,7 @@ mod major_incident;
 mod messages;
 mod month;
 mod oidc;
+mod private_data;
 mod proxy;
 mod push;
 mod safe_edits;
