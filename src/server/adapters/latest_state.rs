@@ -30,7 +30,10 @@ impl LatestState for LocalReplicas {
             if let Some(barrier) = &self.barrier {
                 barrier.wait().await.ok()?;
             }
-            Some(Arc::clone(&self.incidents.state.borrow()))
+            // The replica is published just before the state, and a caller may already have seen its cursors.
+            let in_replica = Arc::clone(&self.incidents.replica.borrow().state);
+            let is_loaded = in_replica.account.is_some();
+            Some(if is_loaded { in_replica } else { Arc::clone(&self.incidents.state.borrow()) })
         })
     }
 
