@@ -125,6 +125,10 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
 impl PostgresUrl {
     /// Reads what follows the scheme.
     pub(super) fn parse(rest: &str) -> Result<Self, String> {
+        // After `&` instead of `?`, it would become part of the database's name, which is logged.
+        if rest.to_ascii_lowercase().contains("password=") {
+            return Err(NO_PASSWORD.to_owned());
+        }
         const EXPECTED: &str = "expected \"postgres://USER@HOST[:PORT],HOST/DATABASE\"";
         let (user, rest) = rest.rsplit_once('@').unwrap_or((DEFAULT_NAME, rest));
         if user.contains([':', '=']) {

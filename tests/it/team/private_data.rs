@@ -158,6 +158,7 @@ fn errors_never_show_a_password() {
         "postgres://pd:hunter2 hunter3@127.0.0.1:x/pd",
         "host=127.0.0.1 port=x password = hunter2",
         "pd:hunter2@127.0.0.1/pd",
+        "postgres://pd@127.0.0.1:1/pd&password=hunter2",
         "smtp://pd:hunter2 hunter3@",
     ] {
         let output = office.run(&format!(

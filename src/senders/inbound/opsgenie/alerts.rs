@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use http::StatusCode;
+use pd_base::integration::settings::KeyScope;
 use pd_domain::incident::{Agent, Alert, AlertPosition, Incident, LogEntry, LogEntryKind, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::privacy::{hide_keys, without_keys};
@@ -67,6 +68,10 @@ impl Request<'_> {
 
     fn result(&self, state: &State, id: &str) -> Answer {
         let result = id.parse::<Uuid>().ok().and_then(|id| state.request_results.get(&id));
+        let result = result.filter(|result| {
+            result.integration == self.integration.id
+                || self.integration.settings.scope.unwrap_or_default() == KeyScope::All
+        });
         let result = result.ok_or_else(|| not_found("Request not found. It might not be processed, yet."))?;
         let at = result.alert.as_ref().ok().copied();
         let status = match (&result.alert, &*result.action) {
