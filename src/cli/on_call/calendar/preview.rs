@@ -54,9 +54,7 @@ const COLUMNS: [Column<PreviewEvent>; 5] = [
             Cell::new("ignored").tone(Tone::Faint)
         }
     }),
-    shrinking("USERS", |event, _| {
-        Cell::new(if event.all_users { "all".to_owned() } else { names(&event.users) })
-    }),
+    shrinking("USERS", |event, _| Cell::new(who(event))),
     shrinking("REASON", |event, _| Cell::new(&event.reason)),
 ];
 
@@ -103,7 +101,13 @@ pub(super) async fn rehearse_import(
         );
     }
     print_notes(session, &preview);
-    Ok(preview.events.iter().filter(|event| event.time_off).count())
+    let time_off: Vec<&PreviewEvent> = preview.events.iter().filter(|event| event.time_off).collect();
+    let lines =
+        time_off.iter().map(|event| escape(&format!("{}: {} for {}", when(event), event.title, who(event))));
+    for line in shorten(lines, super::ABSENT_SHOWN, "more; use `pd calendar preview` to see them") {
+        session.out.note(&line);
+    }
+    Ok(time_off.len())
 }
 
 fn print_notes(session: &mut Session, preview: &CalendarPreview) {
@@ -116,6 +120,10 @@ fn print_notes(session: &mut Session, preview: &CalendarPreview) {
     for line in describe_unmatched(&preview.unmatched, usize::MAX) {
         session.out.note(&line);
     }
+}
+
+fn who(event: &PreviewEvent) -> String {
+    if event.all_users { "all".to_owned() } else { names(&event.users) }
 }
 
 /// The event's dates as its user would see them. An all-day event is shown through its last day.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::is_out_of_office;
-use super::holidays::{FeedKind, is_unmistakable_holiday, resembles_holiday};
+use super::holidays::{FeedKind, is_unmistakable_holiday, possible_person, resembles_holiday};
 use super::title::{self, Title, Word};
 use super::{
     CalendarEvent, Decision, Decisions, Directory, IgnoreReason, PeopleMode, TimeOffKind, vocabulary,
@@ -14,6 +14,8 @@ pub(super) struct ClassifiedEvent<'a> {
     pub(super) event: &'a CalendarEvent,
     pub(super) title: &'a Title,
     pub(super) kind: Result<TimeOffKind, IgnoreReason>,
+    /// Whether a term of the filter selects it.
+    pub(super) is_included: bool,
 }
 
 pub(super) struct Assigner<'a> {
@@ -69,8 +71,7 @@ impl ClassifiedEvent<'_> {
             .segments
             .first()
             .filter(|_| self.title.segments.len() > 1 && !self.title.has_type_prefix)?;
-        let is_whole = matches!(title::possible_names(first)[..], [name] if name.len() == first.len());
-        (is_whole && first.len() <= 4).then_some(first)
+        title::is_whole_name(first).then_some(first)
     }
 }
 
@@ -118,7 +119,8 @@ impl Assigner<'_> {
     fn decide(&self, classified: &ClassifiedEvent<'_>, feed: &Feed) -> Result<Decision, IgnoreReason> {
         let kind = classified.kind.clone()?;
         if self.mode == PeopleMode::All || self.is_everyones(classified, kind, feed) {
-            return Ok(Decision::Everyone(kind));
+            let is_holiday = kind == TimeOffKind::Unlabeled && resembles_holiday(classified.title);
+            return Ok(Decision::Everyone(if is_holiday { TimeOffKind::Holiday } else { kind }));
         }
         let users = self.whose(classified, feed.names_people);
         let is_unlabeled =
@@ -150,7 +152,9 @@ impl Assigner<'_> {
             return false;
         }
         if kind == TimeOffKind::PublicHoliday {
-            return !classified.title.has(vocabulary::IN_LIEU);
+            let is_confirmed = classified.is_included || feed.kind == FeedKind::Holidays;
+            return !classified.title.has(vocabulary::IN_LIEU)
+                && (is_confirmed || possible_person(classified.title).is_none());
         }
         if !classified.is_leave()
             && !feed.is_personal
@@ -232,8 +236,9 @@ impl Assigner<'_> {
         let event = classified.event;
         let stranger = names.iter().find(|name| self.is_stranger(classified, name, names_people));
         if let Some(stranger) = stranger {
-            // The organizer may be a manager who entered it, but a sole attendee is the person on leave.
-            let attendee = sole_attendee(event).and_then(|email| self.directory.with_email(email));
+            // `Annie` is the attendee ann@example.org, but a manager is also invited to Carl's leave.
+            let attendee = sole_attendee(event).filter(|email| resembles_address(stranger.words, email));
+            let attendee = attendee.and_then(|email| self.directory.with_email(email));
             let attendee = attendee.filter(|_| !self.is_personal);
             let unknown = || IgnoreReason::UnknownName(title::as_typed(stranger.words));
             return attendee.map(|user| vec![user]).ok_or_else(unknown);
@@ -273,9 +278,10 @@ impl Assigner<'_> {
         }
         if self.owner().is_some() || !self.participants(classified).is_empty() {
             let is_generated = classified.title.has_amount() || classified.title.has_type_prefix;
-            let is_holiday = matches!(classified.kind, Ok(TimeOffKind::Holiday | TimeOffKind::PublicHoliday));
-            let is_set_apart = is_holiday && classified.leading_name().is_some();
-            return (classified.is_leave() && title::is_capitalized(&name.words[0]))
+            let is_set_apart =
+                classified.kind == Ok(TimeOffKind::Holiday) && classified.leading_name().is_some();
+            let is_personal_day = classified.is_leave() || classified.kind == Ok(TimeOffKind::PublicHoliday);
+            return (is_personal_day && title::is_capitalized(&name.words[0]))
                 || (name.starts_title && (classified.is_leave() || is_set_apart || names_people))
                 || (names_people && (is_full_name || is_generated));
         }
@@ -291,7 +297,8 @@ impl Assigner<'_> {
     fn names<'e>(&self, classified: &ClassifiedEvent<'e>) -> Vec<Name<'e>> {
         let title: &'e Title = classified.title;
         // `May Day` does not name May, but `May day off` does.
-        let has_label = classified.is_leave() || classified.kind == Ok(TimeOffKind::Holiday);
+        let has_label = classified.is_leave()
+            || matches!(classified.kind, Ok(TimeOffKind::Holiday | TimeOffKind::PublicHoliday));
         let mut fallback = Vec::new();
         for (index, segment) in title.segments.iter().enumerate() {
             let stand_in = (0..segment.len())
@@ -363,6 +370,13 @@ fn has_name_column(events: &[ClassifiedEvent<'_>]) -> bool {
         }
     }
     count * 2 > events.len() && names_by_kind.values().any(|names| names.len() > 1)
+}
+
+/// Whether the first word of a name starts like a word before the `@`.
+fn resembles_address(name: &[Word], email: &str) -> bool {
+    let mailbox = title::words(email.split('@').next().unwrap_or_default());
+    let start = |word: &str| word.chars().take(3).collect::<String>();
+    name.first().is_some_and(|first| mailbox.iter().any(|word| start(word) == start(first.as_ref())))
 }
 
 fn sole_attendee(event: &CalendarEvent) -> Option<&str> {

@@ -1,6 +1,6 @@
 //! Decides whether an event is time off.
 
-use super::holidays::{is_local_holiday, resembles_holiday};
+use super::holidays::{is_local_holiday, is_unmistakable_holiday, names_regions, resembles_holiday};
 use super::title::{Title, possible_names, words};
 use super::vocabulary::{self, Phrases};
 use super::{
@@ -18,6 +18,7 @@ const GOOGLE_OUT_OF_OFFICE: &str = "This is an out-of-office event";
 pub(super) struct Classifier<'a> {
     filter: &'a CalendarFilter,
     is_holiday_feed: bool,
+    is_rota: bool,
     /// Whether this is someone's everyday calendar, where only marked events are time off.
     pub(super) is_personal: bool,
     pub(super) has_appointments: bool,
@@ -38,7 +39,8 @@ impl<'a> Classifier<'a> {
         // A few half days do not turn a list of holidays into a personal calendar.
         let is_mostly_appointments = appointments >= 2 && appointments * 2 >= feed.events.len();
         let is_personal = !is_holiday_feed && (has_clear_sign || is_mostly_appointments);
-        Self { filter, is_holiday_feed, is_personal, has_appointments: appointments > 0 }
+        let is_rota = vocabulary::contains(&words(&feed.publisher), vocabulary::ROTA);
+        Self { filter, is_holiday_feed, is_rota, is_personal, has_appointments: appointments > 0 }
     }
 
     pub(super) fn classify(&self, event: &CalendarEvent, title: &Title) -> Result<TimeOffKind, IgnoreReason> {
@@ -52,7 +54,7 @@ impl<'a> Classifier<'a> {
         if event.status == EventStatus::Tentative && filter.events == EventMode::Auto {
             return Err(IgnoreReason::Tentative);
         }
-        if matches_any(event, &filter.include) || matches_any(event, &filter.only) {
+        if self.is_included(event) {
             return Ok(label(event, title).unwrap_or(TimeOffKind::Included));
         }
         if !filter.only.is_empty() {
@@ -64,6 +66,10 @@ impl<'a> Classifier<'a> {
             (_, EventMode::All) => Ok(label(event, title).unwrap_or(TimeOffKind::Unfiltered)),
             (_, EventMode::Auto) => self.recognize(event, title),
         }
+    }
+
+    pub(super) fn is_included(&self, event: &CalendarEvent) -> bool {
+        matches_any(event, &self.filter.include) || matches_any(event, &self.filter.only)
     }
 
     fn recognize(&self, event: &CalendarEvent, title: &Title) -> Result<TimeOffKind, IgnoreReason> {
@@ -81,10 +87,13 @@ impl<'a> Classifier<'a> {
         {
             return Err(IgnoreReason::Meeting);
         }
-        if is_observance(event) {
+        if is_observance(event) || (title.has(vocabulary::OBSERVANCES) && label(event, title).is_none()) {
             return Err(IgnoreReason::Observance);
         }
-        if is_regional_holiday(event, title) || (!self.is_holiday_feed && is_local_holiday(title)) {
+        if is_regional_holiday(event, title)
+            || names_regions(title)
+            || (!self.is_holiday_feed && is_local_holiday(title))
+        {
             return Err(IgnoreReason::RegionalHoliday);
         }
         let is_at_location =
@@ -116,7 +125,9 @@ impl<'a> Classifier<'a> {
             Some(TimeOffKind::Holiday) if is_short && self.is_personal => Err(IgnoreReason::Meeting),
             Some(kind) => Ok(kind),
             None if is_short && !self.is_holiday_feed && !title.has_amount() => Err(IgnoreReason::Meeting),
-            None if self.is_personal => Err(IgnoreReason::NotMarked),
+            None if self.is_personal || (self.is_rota && !is_unmistakable_holiday(title)) => {
+                Err(IgnoreReason::NotMarked)
+            }
             None => Ok(TimeOffKind::Unlabeled),
         }
     }

@@ -2,7 +2,7 @@
 
 use pd_base::zone::Zone;
 
-use super::title::{Title, Word, words};
+use super::title::{Title, Word, is_capitalized, is_whole_name, words};
 use super::vocabulary::{self, Phrases};
 
 /// A title needs one of these to be the name of a well-known holiday.
@@ -29,11 +29,12 @@ const PERSONAL_DAYS: Phrases =
 
 #[rustfmt::skip]
 const HOLIDAY_PUBLISHERS: Phrases = &[
-    "public holidays", "bank holidays", "national holidays", "federal holidays", "company holidays", "holidays in", "feiertage",
+    "public holidays", "bank holidays", "national holidays", "federal holidays", "holidays in", "feiertage",
     "jours feries", "festivos", "feriados", "feestdagen", "festivita", "helgdagar", "helligdage",
 ];
-/// In British English, `Team holidays` is a leave calendar.
-const LEAVE_PUBLISHERS: Phrases = &["team", "staff", "employee", "employees", "leave", "absences", "who out"];
+/// In British English, `Team holidays` is a leave calendar. A company's own list may have anything in it.
+const LEAVE_PUBLISHERS: Phrases =
+    &["company", "team", "staff", "employee", "employees", "leave", "absences", "who out"];
 
 /// Countries and regions with many offices. Cities are found among the time zones.
 #[rustfmt::skip]
@@ -55,6 +56,22 @@ pub(super) fn is_local_holiday(title: &Title) -> bool {
         !is_named_day(segment) && (vocabulary::contains(segment, PLACES) || segment.iter().any(is_city))
     };
     title.has(vocabulary::PUBLIC_HOLIDAY) && title.segments.iter().any(is_place)
+}
+
+/// Whether a holiday ends with where it applies, as `Diwali (India office)` and `Fronleichnam (BW, BY)` do.
+pub(super) fn names_regions(title: &Title) -> bool {
+    let [first, .., last] = &title.segments[..] else { return false };
+    let is_code = |word: &Word| word.as_ref().len() == 2 && is_capitalized(word);
+    is_named_day(first)
+        && (vocabulary::contains(last, &["office", "only"]) || (last.len() > 1 && last.iter().all(is_code)))
+}
+
+/// The part of a public holiday's title that could be a person, as in `Carl Jones (Bank Holiday)`.
+pub(super) fn possible_person(title: &Title) -> Option<&[Word]> {
+    let is_name = |segment: &&Vec<Word>| {
+        is_whole_name(segment) && is_capitalized(&segment[0]) && !is_named_day(segment)
+    };
+    title.segments.iter().filter(|_| title.has(vocabulary::PUBLIC_HOLIDAY)).find(is_name).map(Vec::as_slice)
 }
 
 /// How sure it is that the unlabeled events of a feed are holidays for everyone.

@@ -234,6 +234,7 @@ pub fn decide(
         event,
         title,
         kind: classifier.classify(event, title),
+        is_included: classifier.is_included(event),
     });
     let assigner = assign::Assigner {
         directory: &directory.with_aliases(&filter.aliases),

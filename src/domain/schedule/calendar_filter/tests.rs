@@ -271,6 +271,7 @@ fn a_holiday_is_everyones_only_if_its_title_or_its_feed_shows_it() {
     assert_eq!(everyones("Holidays in New Zealand", &titles), 4);
     assert_eq!(everyones("NZ holidays", &titles), 4);
     assert_eq!(everyones("Team holidays", &titles), 3);
+    assert_eq!(everyones("Company holidays", &titles), 3);
     assert_eq!(everyones("", &titles), 3);
     assert_eq!(everyones("Holidays", &["Yara", "Zed", "Yara Christmas", "Boxing Day"]), 1);
 }
@@ -288,6 +289,15 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
         (day("Urlaub Zed"), "unknown Zed"),
         (invited("OOO: Zed", "ann", &[]), "unknown Zed"),
         (invited("Out of office", "zed", &["ann"]), "unknown zed@example.org"),
+        (invited("Sick: Carl", "hr", &["ann"]), "unknown Carl"),
+        (day("Ann's manager OOO"), "Meeting"),
+        (day("Carl Jones - Public Holiday"), "unknown Carl Jones"),
+        (day("[Public holiday] Carl Jones"), "unknown Carl Jones"),
+        (day("Bank holiday (Priya)"), "unknown Priya"),
+        (day("Diwali (India office)"), "RegionalHoliday"),
+        (day("Heilige Drei Könige (BW, BY, ST)"), "RegionalHoliday"),
+        (day("Groundhog Day"), "Observance"),
+        (day("Ann Lee - Personal Day"), "Ann Lee"),
         (day("Vacation for Ann"), "Ann Lee"),
         (day("Medical leave: Ann Lee"), "Ann Lee"),
         (day("Company holiday party"), "Meeting"),

@@ -102,6 +102,11 @@ pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
     names
 }
 
+/// Whether a segment is short, and has no word about time off.
+pub(super) fn is_whole_name(segment: &[Word]) -> bool {
+    segment.len() <= 4 && matches!(possible_names(segment)[..], [name] if name.len() == segment.len())
+}
+
 pub(super) fn is_capitalized(word: &Word) -> bool {
     word.typed.starts_with(char::is_uppercase)
 }

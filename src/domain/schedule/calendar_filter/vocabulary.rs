@@ -9,7 +9,7 @@ pub(super) const LEAVE: Phrases = &[
     "maternity", "paternity", "bereavement", "jury duty", "urlaub", "sonderurlaub", "abwesend", "abwesenheit", "krank",
     "krankheit", "elternzeit", "conge", "conges", "vacances", "vacaciones", "ferie", "ferias", "verlof", "vakantie",
     "jahresurlaub", "resturlaub", "erholungsurlaub", "bildungsurlaub", "sommerurlaub", "skiurlaub", "gleittag",
-    "zeitausgleich",
+    "zeitausgleich", "personal day", "comp day", "flex day", "lieu day", "fmla",
 ];
 
 /// Abbreviations that mean leave at the end of a title. They count only in capitals, because Al is a name too.
@@ -50,9 +50,29 @@ pub(super) const WORK: Phrases = &[
 pub(super) const REFUSED: Phrases = &[
     "denied", "declined", "rejected", "withdrawn", "not approved", "canceled", "cancelled", "abgelehnt", "storniert",
 ];
-pub(super) const UNAPPROVED: Phrases =
-    &["pending", "tentative", "request", "requested", "unapproved", "awaiting approval", "beantragt"];
+pub(super) const UNAPPROVED: Phrases = &[
+    "pending",
+    "tentative",
+    "request",
+    "requested",
+    "unapproved",
+    "awaiting approval",
+    "maybe",
+    "tbc",
+    "provisional",
+    "beantragt",
+];
 pub(super) const COVERING: Phrases = &["cover", "covering", "vertretung fur"];
+/// Holiday feeds list these days, but people work on them.
+#[rustfmt::skip]
+pub(super) const OBSERVANCES: Phrases = &[
+    "groundhog day", "tax day", "daylight saving", "valentine", "valentines", "halloween", "mother day", "mothers day",
+    "father day", "fathers day", "april fool", "april fools", "earth day", "flag day", "black friday", "cyber monday", "pay day",
+];
+/// In the name of a feed, these show that its events are shifts.
+pub(super) const ROTA: Phrases =
+    &["on call", "oncall", "rota", "duty", "shifts", "bereitschaft", "rufbereitschaft"];
+
 pub(super) const CELEBRATION: Phrases =
     &["birthday", "anniversary", "geburtstag", "anniversaire", "jubilaum"];
 
@@ -94,7 +114,7 @@ pub(super) const PREPOSITIONS: Phrases = &["in", "to", "at", "with", "until"];
 /// Between a name and a word for leave, these show that the leave is someone else's, or is on other days.
 pub(super) const NOT_OWN_LEAVE: Phrases = &[
     "cover", "covers", "covering", "backup", "vertritt", "for", "before", "after", "returns", "approve",
-    "approves",
+    "approves", "manager", "deputy", "delegate", "no",
 ];
 
 /// From here on, a title names the person who stands in, or who approved the leave.
