@@ -10,6 +10,8 @@ use pd_domain::schedule::calendar_filter::is_leave_title;
 use super::fold;
 use super::problems::{Place, Problems, quote};
 use super::rota::{Builder, Entry};
+use super::slot::Slot;
+use super::unused::has_word;
 
 /// Words in a title that name neither a person nor a schedule, the longest first.
 const FILLERS: [&str; 9] =
@@ -143,7 +145,10 @@ fn interpret_title(
     let guests: Vec<_> = event.attendees.iter().filter(|address| builder.directory.knows(address)).collect();
     let title = quote(&event.title);
     match (&people[..], &others[..], &guests[..]) {
-        // `Ann: vacation` and `Not on call: Ann` are not shifts.
+        ([_], _, _) if others.iter().any(|part| changes_shift(part, builder)) => Err(format!(
+            "{title} may not be a whole shift; correct or remove the event, or leave it out with --match TEXT"
+        )),
+        // `Ann: dentist` is not a shift.
         ([_], [other, ..], _) if builder.options.title_filter.is_none() => Err(format!(
             "{title} may not be a shift because it says {}; select the events to import with --match TEXT",
             quote(other)
@@ -164,4 +169,11 @@ fn interpret_title(
         )),
         _ => Err(format!("{title} names several users; use one event for each")),
     }
+}
+
+/// Whether a part of a title, such as `Canceled`, `not` or `nights`, says that the person is not on call for the whole event.
+fn changes_shift(part: &str, builder: &Builder<'_>) -> bool {
+    has_word(part, &["canceled", "cancelled", "declined", "not", "no"])
+        || is_leave_title(part)
+        || Slot::parse(part, &builder.options.hours).is_ok_and(|slot| slot.is_restricted())
 }

@@ -200,6 +200,8 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
         column.field = match column.field {
             // Next to `Night`, a column called `Day` holds people instead of weekdays.
             Some(Field::Weekday | Field::Shift) if most(&|value| builder.directory.knows(value)) => None,
+            // `Week #` next to `Week commencing`.
+            Some(Field::Week) if has_start && most(&|value| value.len() <= 2) => Some(Field::Notes),
             Some(Field::WeekEnding) if has_start => Some(Field::End),
             Some(Field::WeekEnding) if table.header.has(Field::Date) => Some(Field::Notes),
             Some(Field::Week) if !has_start && table.header.has(Field::WeekEnding) => Some(Field::Notes),

@@ -31,6 +31,7 @@ pub(super) fn read(table: &Table, builder: &mut Builder<'_>) -> Result<(), Probl
     let (periods, captions) = written_periods(table, &columns, builder);
     let stated = stated(&periods, &columns, builder);
     unused::check_columns(table, &columns.unused, stated, builder);
+    unused::check_headings(table, &captions, builder);
     unused::check_rows(table.titles.iter().chain(captions), stated, builder);
     builder.notes.extend(unused::column_note(&columns.unused).into_iter().chain(table.sheet_note()));
     periods::check_clocks(&periods, &mut builder.problems);
@@ -110,6 +111,7 @@ fn stated(periods: &[WrittenPeriod<'_>], columns: &Columns<'_>, builder: &Builde
         || headers.end_zone.is_some();
     Stated {
         has_schedule_columns: columns.people.iter().any(|people| people.schedule.is_some()),
+        has_days: columns.people.iter().any(|people| people.slot.is_restricted()),
         start_time: has_hours || periods.iter().all(|period| has_time(&period.start)),
         end: periods.iter().all(|period| period.end.is_some()),
         end_time: has_hours || periods.iter().all(|period| period.end.as_ref().is_some_and(has_time)),

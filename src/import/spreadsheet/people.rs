@@ -215,7 +215,10 @@ fn influence(
     {
         Some(("country codes", Some("country_code")))
     } else if assumes_code && is_mixed && is_named(&["country"]) {
-        Some(("several countries, which --country-code would give the same calling code", None))
+        Some((
+            "several countries, which need calling codes such as 44 instead of --country-code",
+            Some("country_code"),
+        ))
     } else if columns.time_zone.is_none() && most(&is_zone) {
         Some(("time zones", Some("zone")))
     } else if columns.role.is_none() && most(&|value| role(value).is_ok()) {

@@ -45,7 +45,7 @@ pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<Str
         return Err(format!("{quoted} contradicts the country code {code}; correct one of them"));
     }
     if let Some(international) = number.international() {
-        return Ok(international);
+        return check_length(international);
     }
     let digits = &number.number;
     let (code, may_be_international) = match country_code {
@@ -68,4 +68,18 @@ pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<Str
     address::phone(cell, Some(code))?
         .international()
         .ok_or_else(|| format!("{quoted} has no country code; {FIX}"))
+        .and_then(check_length)
+}
+
+/// Finds a missing or extra digit where all numbers have the same length: in North America, and for UK mobile phones.
+fn check_length(number: String) -> Result<String, String> {
+    match number
+        .strip_prefix("+1")
+        .or(number.strip_prefix("+44").filter(|national| national.starts_with('7')))
+    {
+        Some(national) if national.len() != 10 => {
+            Err(format!("{} must have ten digits after its country code; correct it", quote(&number)))
+        }
+        _ => Ok(number),
+    }
 }

@@ -153,12 +153,17 @@ pub(super) fn mentioned_zone(text: &str) -> Option<String> {
     if let Some(word) = words.iter().find(|word| is_zone_name(word)) {
         return Some((*word).to_owned());
     }
+    if let Some(city) = ["New York", "Los Angeles", "Hong Kong"]
+        .into_iter()
+        .find(|city| text.contains(city) && fold(text).contains("time"))
+    {
+        return Some(city.to_owned());
+    }
     // `Tokyo time`, `times in Tokyo` and `time zone: Tokyo`.
     let is_about_time =
         words.iter().any(|word| ["time", "times", "timezone", "tz"].contains(&fold(word).as_str()));
     let is_place = |word: &&&str| {
-        let is_region = ["pacific", "eastern", "central", "mountain", "uk", "york", "angeles"]
-            .contains(&fold(word).as_str());
+        let is_region = ["pacific", "eastern", "central", "mountain", "uk"].contains(&fold(word).as_str());
         is_region || (word.starts_with(char::is_uppercase) && address::time_zone(word).is_ok())
     };
     words.iter().filter(|_| is_about_time).find(is_place).map(|word| (*word).to_owned())

@@ -255,7 +255,8 @@ impl<'a> Builder<'a> {
         }
         let known = self.existing_schedule(name);
         let existing = self.account.schedules.iter().map(|(name, _)| name.as_str());
-        if let Some(similar) = nearest(name, existing).filter(|_| known.is_none()) {
+        let existing = existing.chain(self.schedules.iter().map(|schedule| schedule.name.as_str()));
+        if let Some(similar) = nearest(name, existing).filter(|_| known.is_none() && !self.is_role(name)) {
             self.notes.insert(format!("schedule {} is new; did you mean {}?", quote(name), quote(similar)));
         }
         let (name, zone) =

@@ -10,11 +10,13 @@ use super::fold;
 use super::periods::{LocalTime, Period, Times, at};
 use super::problems::quote;
 use super::remarks::is_zone_name;
-use super::times::{DAY_SECONDS, Hours};
+use super::times::{DAY_SECONDS, Hours, parse_time_of_day};
 use super::unused::has_word;
 
 /// Each team has its own hours for these.
-const PARTS_OF_DAY: [&str; 24] = [
+const PARTS_OF_DAY: [&str; 26] = [
+    "weeknight",
+    "weeknights",
     "day",
     "days",
     "daytime",
@@ -103,19 +105,11 @@ impl Slot {
             (part_of_day, rest) = (Some((*phrase).to_owned()), String::new());
         } else if WHOLE_DAY.contains(&folded.as_str()) {
             rest = String::new();
-        } else if let Some(days) = parse_days(&rest) {
-            (slot.days, rest) = (days, String::new());
         }
-        let mut words = Vec::new();
-        for word in rest.split_whitespace() {
-            if let Some(days) = parse_days(word) {
-                slot.days.extend(days);
-            } else if PARTS_OF_DAY.contains(&fold(word).as_str()) {
-                part_of_day = Some(word.to_owned());
-            } else if !FILLERS.contains(&fold(word).as_str()) {
-                words.push(word);
-            }
-        }
+        let Words { days, part_of_day: named_part, others: words } =
+            Words::sort(&rest, !slot.days.is_empty());
+        slot.days.extend(days);
+        let part_of_day = part_of_day.or(named_part);
         let given = find_hours(named, text).or_else(|| find_hours(named, part_of_day.as_deref()?));
         if let Some(hours) = given {
             slot.hours = SlotHours::Known(hours);
@@ -242,6 +236,50 @@ impl Slot {
     }
 }
 
+/// The words of a header, by what they name.
+#[derive(Default)]
+struct Words<'a> {
+    days: Vec<Weekday>,
+    part_of_day: Option<String>,
+    others: Vec<&'a str>,
+}
+
+impl<'a> Words<'a> {
+    /// `has_days` if the hours have named their days already.
+    fn sort(text: &'a str, has_days: bool) -> Self {
+        let mut sorted = Self::default();
+        // In `Weekend (Fri-Sat)`, the days say what the team means by its weekend.
+        let mut usual_days = Vec::new();
+        let all: Vec<&str> = text.split([' ', ',']).filter(|word| !word.is_empty()).collect();
+        let mut rest = &all[..];
+        while let [word, after @ ..] = rest {
+            let folded = fold(word);
+            if let Some(range) =
+                rest.get(..3).filter(|_| !has_days).and_then(|range| parse_days(&range.join(" ")))
+            {
+                sorted.days.extend(range);
+                rest = &rest[3..];
+                continue;
+            }
+            if let Some(days) = part_of_week(&folded) {
+                usual_days.extend(days);
+            } else if let Some(days) = parse_days(word).filter(|_| !has_days) {
+                sorted.days.extend(days);
+            } else if !FILLERS.contains(&folded.as_str()) && !PARTS_OF_DAY.contains(&folded.as_str()) {
+                sorted.others.push(word);
+            }
+            if PARTS_OF_DAY.contains(&folded.as_str()) {
+                sorted.part_of_day = Some((*word).to_owned());
+            }
+            rest = after;
+        }
+        if sorted.days.is_empty() && !has_days {
+            sorted.days = usual_days;
+        }
+        sorted
+    }
+}
+
 fn contradiction() -> String {
     "the row's times contradict the hours of its shift; correct or remove one of them".to_owned()
 }
@@ -282,17 +320,23 @@ fn over_several_days(text: &str) -> Option<(Vec<Weekday>, Hours)> {
     Some((vec![first], Hours { start: from.seconds, end: days * DAY_SECONDS + to.seconds }))
 }
 
-/// Parses `Mon`, `Mon-Fri`, `Sat/Sun`, `Weekdays` or `Weekend`.
+fn from_to(first: Weekday, last: Weekday) -> Vec<Weekday> {
+    first.cycle_forward().take(usize::from(last.since(first).unsigned_abs()) + 1).collect()
+}
+
+fn part_of_week(word: &str) -> Option<Vec<Weekday>> {
+    match word {
+        "weekday" | "weekdays" | "weeknight" | "weeknights" => {
+            Some(from_to(Weekday::Monday, Weekday::Friday))
+        }
+        "weekend" | "weekends" | "wochenende" => Some(from_to(Weekday::Saturday, Weekday::Sunday)),
+        _ => None,
+    }
+}
+
+/// Parses `Mon`, `Mon-Fri` or `Sat/Sun`.
 fn parse_days(text: &str) -> Option<Vec<Weekday>> {
     let text = fold(text);
-    let from_to = |first: Weekday, last: Weekday| {
-        first.cycle_forward().take(usize::from(last.since(first).unsigned_abs()) + 1).collect()
-    };
-    match text.as_str() {
-        "weekday" | "weekdays" => return Some(from_to(Weekday::Monday, Weekday::Friday)),
-        "weekend" | "weekends" | "wochenende" => return Some(from_to(Weekday::Saturday, Weekday::Sunday)),
-        _ => {}
-    }
     let range = readings(&text).into_iter().find_map(|Reading { start, end }| {
         let is_plain = [start, end?].iter().all(|half| half.date.is_none() && half.time.is_none());
         start.weekday.zip(end?.weekday).filter(|_| is_plain)
@@ -331,7 +375,7 @@ pub(super) fn mentions_time(text: &str) -> bool {
     let is_time = |word: &str| {
         let word = word.trim_matches(':');
         let is_marked = word.contains(':') || word.ends_with("am") || word.ends_with("pm");
-        is_marked && super::times::parse_time_of_day(word).is_some()
+        (is_marked || word == "noon" || word == "midnight") && parse_time_of_day(word).is_some()
     };
     let mut remarks = text.split(['(', ')']).skip(1).step_by(2);
     words.any(is_time) || remarks.any(|remark| readings(remark).iter().any(Reading::is_hours))

@@ -1,5 +1,7 @@
 //! A sheet as rows of text cells, whichever format it came from.
 
+use std::collections::BTreeSet;
+
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::header::{Column, Header, Vocabulary};
@@ -46,6 +48,8 @@ pub(super) struct Table {
     pub(super) rows: Vec<Row>,
     /// The rows above the header.
     pub(super) titles: Vec<Row>,
+    /// The rows that come just before a repetition of the header, by number.
+    pub(super) before_headers: BTreeSet<usize>,
     pub(super) is_workbook: bool,
     /// The names of the visible sheets that have content, but no table of this kind.
     other_sheets: Vec<String>,
@@ -109,8 +113,13 @@ impl Table {
         let header = Header::find(&rows, vocabulary, options)?;
         let titles = rows.iter().take_while(|row| row.number < header.row.number).cloned().collect();
         // Long sheets repeat their header for each month or page.
+        let pairs = rows.iter().zip(rows.iter().skip(1));
+        let before_headers = pairs
+            .filter(|(row, next)| row.number > header.row.number && next.cells == header.row.cells)
+            .map(|(row, _)| row.number)
+            .collect();
         rows.retain(|row| row.number > header.row.number && row.cells != header.row.cells);
-        Some(Self { header, rows, titles, is_workbook: false, other_sheets: Vec::new() })
+        Some(Self { header, rows, titles, before_headers, is_workbook: false, other_sheets: Vec::new() })
     }
 
     /// The cells of a column that are not empty.

@@ -175,7 +175,11 @@ impl Clocks {
         if self.has_am_pm {
             return time.is_open() || other.is_some_and(TimeOfDay::is_open);
         }
-        let Some(end) = other.filter(|_| !self.has_24_hours) else { return false };
+        let Some(end) = other else { return false };
+        // Whatever the other rows show, `9:00-5:30` is rarely a shift of twenty hours.
+        if self.has_24_hours {
+            return time.is_open() && end.is_open() && end.seconds < time.seconds;
+        }
         let is_bare = time.notation == Notation::Bare || end.notation == Notation::Bare;
         let is_early = time.is_open() && time.seconds < MORNING_SECONDS && end.seconds != time.seconds;
         is_bare || is_early || (end.is_open() && end.seconds < time.seconds)

@@ -75,6 +75,8 @@ const NOT_PEOPLE: [&str; 14] = [
     "holidays",
     "event",
 ];
+const PARTS_OF_WEEK: [&str; 7] =
+    ["weekend", "weekends", "weekday", "weekdays", "night", "nights", "overnight"];
 /// A time next to one of these is not that of a shift.
 const TIMESTAMPS: [&str; 6] = ["updated", "modified", "printed", "generated", "exported", "created"];
 /// Maximum number of title and caption rows that are quoted.
@@ -86,6 +88,8 @@ const CHECKED_ROWS_MAX: usize = 500;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stated {
     pub(super) has_schedule_columns: bool,
+    /// Whether columns stand for days or hours.
+    pub(super) has_days: bool,
     pub(super) start_time: bool,
     pub(super) end: bool,
     pub(super) end_time: bool,
@@ -151,6 +155,10 @@ fn influence(
     let is_mixed = values.iter().any(|value| fold(value) != fold(values[0]));
     if has_word(header, &TIMESTAMPS) {
         None
+    } else if (!stated.end && has_word(header, &LENGTHS) && !most(&|value| value.contains(['-', '–'])))
+        || has_word(header, &RECURRENCE)
+    {
+        Some(("how long shifts last or repeat, which only an End column and a row per shift can say", None))
     } else if !has_exact_times && most(&is_time) {
         Some(("times", Some("time")))
     } else if !stated.end && most(&is_date) {
@@ -163,8 +171,6 @@ fn influence(
         Some(("people", None))
     } else if is_mixed && most(&|value| builder.is_schedule_name(value)) {
         Some(("the names of schedules", Some("schedule")))
-    } else if (!stated.end && has_word(header, &LENGTHS)) || has_word(header, &RECURRENCE) {
-        Some(("how long shifts last or repeat", None))
     } else if any(&|value| INACTIVE.contains(&fold(value).as_str())) || (is_mixed && has_word(header, &FLAGS))
     {
         Some(("whether a row counts", None))
@@ -197,7 +203,7 @@ pub(super) fn explain_influence(column: &Column, content: &str, field: Option<&s
         Some(field) => {
             format!("read it with --column {}", shell_quote(&format!("{}={field}", column.header)))
         }
-        None => "apply it to the other columns".to_owned(),
+        None => "change the rows that it affects and remove it".to_owned(),
     };
     format!(
         "the column {} is not read, but seems to hold {content}; {fix}, or {}",
@@ -220,6 +226,21 @@ pub(super) fn how_to_ignore(column: &Column) -> String {
     format!("ignore it with --column {}", shell_quote(&format!("{}=", column.header)))
 }
 
+/// A heading above a repeated header starts another month, or another team's table.
+pub(super) fn check_headings(table: &Table, captions: &[&Row], builder: &mut Builder<'_>) {
+    for row in captions.iter().filter(|row| table.before_headers.contains(&row.number)) {
+        let text = row.text();
+        let is_period = text.contains(char::is_numeric) || !readings(&format!("1 {text}")).is_empty();
+        if !is_period && table.titles.iter().all(|title| title.text() != text) {
+            let message = format!(
+                "{} seems to start another table; import it separately, or add a Schedule column",
+                quote(&text)
+            );
+            builder.problems.add(row.place(0), message);
+        }
+    }
+}
+
 /// Checks the titles, captions and footnotes of a rota.
 pub(super) fn check_rows<'r>(rows: impl Iterator<Item = &'r Row>, stated: Stated, builder: &mut Builder<'_>) {
     let options = builder.options;
@@ -237,6 +258,15 @@ pub(super) fn check_rows<'r>(rows: impl Iterator<Item = &'r Row>, stated: Stated
         if let Some(zone) = mentioned_zone(&text).filter(|_| !stated.zone) {
             let message =
                 format!("the text mentions the time zone {}; name the file's zone with --zone", quote(&zone));
+            builder.problems.add(place, message);
+        }
+        if !(knows_times || stated.end || stated.has_days || options.row_length.is_some())
+            && has_word(&text, &PARTS_OF_WEEK)
+        {
+            let message = format!(
+                "{} may limit the shifts; put the days or hours into the header, as in `Name (Sat-Sun)`, or confirm whole rows with --per day or --per week",
+                quote(&text)
+            );
             builder.problems.add(place, message);
         }
         if !knows_times && mentions_time(&text) {

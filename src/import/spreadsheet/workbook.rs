@@ -104,6 +104,8 @@ impl Budget {
 struct Formatting {
     shows_time: bool,
     shows_seconds: bool,
+    /// Whether 05:00 looks like `5:00`, which its author may have meant as 17:00.
+    has_plain_hours: bool,
     is_struck_through: bool,
 }
 
@@ -113,6 +115,7 @@ impl Formatting {
         Self {
             shows_time: code.contains("h:m"),
             shows_seconds: code.contains(":ss"),
+            has_plain_hours: code.starts_with("h:m") && !code.contains("am/pm"),
             is_struck_through: style.font.as_ref().is_some_and(|font| font.strikethrough),
         }
     }
@@ -202,7 +205,8 @@ fn text_of(value: &DataRef<'_>, epoch: f64, formatting: Formatting) -> String {
         DataRef::Error(error) => error.to_string(),
         DataRef::DateTime(time) if (0.0..=1.0).contains(&time.as_f64()) => {
             let minutes = (time.as_f64() * 1440.0).round() as u32;
-            format!("{:02}:{:02}", minutes / 60, minutes % 60)
+            let width = if formatting.has_plain_hours { 1 } else { 2 };
+            format!("{:0width$}:{:02}", minutes / 60, minutes % 60)
         }
         DataRef::DateTime(date) => date_text(date.as_f64() + epoch, formatting),
     }

@@ -49,9 +49,13 @@ fn other_events_are_rejected_unless_filtered_out() {
     let file = calendar(&events.each_ref().map(String::as_str));
     let report = read(&file, &into_ops());
     assert!(report.contains("event on 2027-01-11: `Team lunch` names no user"), "{report}");
-    assert!(report.contains("`Jörg: vacation` may not be a shift"), "{report}");
+    assert!(report.contains("`Jörg: vacation` may not be a whole shift"), "{report}");
     let filtered = Options { title_filter: Some("On Call".to_owned()), ..into_ops() };
     assert_eq!(read(&file, &filtered), "ops 27-01-11 00:00 27-01-18 00:00 ann");
+    for title in ["Canceled: On call: Ann", "On call: Ann (nights)"] {
+        let report = read(calendar(&[&format!("{WEEK}\nSUMMARY:{title}")]), &filtered);
+        assert!(report.contains("may not be a whole shift"), "{report}");
+    }
     assert!(read(file.replace("END:VCALENDAR", ""), &filtered).contains("truncated"));
 }
 
