@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::is_out_of_office;
-use super::holidays::{FeedKind, is_unmistakable_holiday, possible_person, resembles_holiday};
+use super::holidays::{FeedKind, is_unmistakable_holiday, may_name_person, resembles_holiday};
 use super::title::{self, Title, Word};
 use super::{
     CalendarEvent, Decision, Decisions, Directory, IgnoreReason, PeopleMode, TimeOffKind, vocabulary,
@@ -56,7 +56,7 @@ impl ClassifiedEvent<'_> {
 
     /// Whether the title has more than a name, and does not have the form of an HR tool's.
     fn has_remark(&self) -> bool {
-        self.title.segments.len() > 1 && !self.title.has_amount() && !self.title.has_type_prefix
+        self.title.segments.len() > 1 && !self.title.is_from_hr_tool()
     }
 
     /// Whether it is time off that could belong to one person.
@@ -81,6 +81,8 @@ struct Feed {
     kind: FeedKind,
     /// Whether it is one person's everyday calendar.
     is_personal: bool,
+    /// Whether some events say that they are leave, which suggests that the others are not.
+    has_leave: bool,
     /// The names that its leave events start with.
     people_on_leave: BTreeSet<String>,
 }
@@ -112,12 +114,21 @@ impl Assigner<'_> {
             kind: FeedKind::of(self.publisher, &time_off, has_observances),
             // People copy their leave into their colleagues' calendars.
             is_personal: self.is_personal || events.iter().any(ClassifiedEvent::is_announcement),
+            has_leave: events.iter().any(|event| event.kind == Ok(TimeOffKind::Leave)),
             people_on_leave: leave.filter_map(ClassifiedEvent::leading_name).map(title::as_typed).collect(),
         }
     }
 
     fn decide(&self, classified: &ClassifiedEvent<'_>, feed: &Feed) -> Result<Decision, IgnoreReason> {
         let kind = classified.kind.clone()?;
+        let is_own_calendar = self.owner().is_some() && !feed.names_people;
+        if is_own_calendar
+            && feed.has_leave
+            && kind == TimeOffKind::Unlabeled
+            && !feed.kind.has_holiday(classified.title)
+        {
+            return Err(IgnoreReason::NotMarked);
+        }
         if self.mode == PeopleMode::All || self.is_everyones(classified, kind, feed) {
             let is_holiday = kind == TimeOffKind::Unlabeled && resembles_holiday(classified.title);
             return Ok(Decision::Everyone(if is_holiday { TimeOffKind::Holiday } else { kind }));
@@ -154,7 +165,7 @@ impl Assigner<'_> {
         if kind == TimeOffKind::PublicHoliday {
             let is_confirmed = classified.is_included || feed.kind == FeedKind::Holidays;
             return !classified.title.has(vocabulary::IN_LIEU)
-                && (is_confirmed || possible_person(classified.title).is_none());
+                && (is_confirmed || !may_name_person(classified.title));
         }
         if !classified.is_leave()
             && !feed.is_personal
@@ -200,7 +211,7 @@ impl Assigner<'_> {
                     // A user may be called Noel or Victoria, so one such title proves nothing.
                     first_names += 1;
                 } else if classified.is_leave() && title::is_full_name(name.words) {
-                    if classified.title.has_amount() || classified.title.has_type_prefix {
+                    if classified.title.is_from_hr_tool() {
                         return true;
                     }
                     strangers.insert(title::as_typed(name.words));
@@ -277,7 +288,7 @@ impl Assigner<'_> {
             return is_full_name && names_people && (is_announcement || !self.has_appointments);
         }
         if self.owner().is_some() || !self.participants(classified).is_empty() {
-            let is_generated = classified.title.has_amount() || classified.title.has_type_prefix;
+            let is_generated = classified.title.is_from_hr_tool();
             let is_set_apart =
                 classified.kind == Ok(TimeOffKind::Holiday) && classified.leading_name().is_some();
             let is_personal_day = classified.is_leave() || classified.kind == Ok(TimeOffKind::PublicHoliday);
@@ -318,7 +329,8 @@ impl Assigner<'_> {
             if !vocabulary::contains(segment, vocabulary::CONJUNCTIONS) || stand_in.is_some() {
                 parts.truncate(1);
             }
-            let names = parts.into_iter().filter(|words| !words.is_empty()).map(|words| Name {
+            let parts = parts.into_iter().flat_map(|words| self.split_list(words));
+            let names = parts.filter(|words| !words.is_empty()).map(|words| Name {
                 words,
                 users: self.directory.named(words),
                 starts_title: index == 0 && std::ptr::eq(words.as_ptr(), segment.as_ptr()),
@@ -340,6 +352,13 @@ impl Assigner<'_> {
             }
         }
         fallback
+    }
+
+    /// `Ann, Bob` is two users, but `Lee, Ann` is one.
+    fn split_list<'w>(&self, words: &'w [Word]) -> Vec<&'w [Word]> {
+        let items: Vec<&[Word]> = words.chunk_by(|_, next| !next.follows_comma).collect();
+        let is_user = |name: &[Word]| !self.directory.named(name).is_empty();
+        if !is_user(words) && items.first().is_some_and(|first| is_user(first)) { items } else { vec![words] }
     }
 
     /// The users who may be the absent one, going by email addresses. Someone who announces their leave invites the whole

@@ -1,6 +1,6 @@
 //! Decides whether an event is time off.
 
-use super::holidays::{is_local_holiday, is_unmistakable_holiday, names_regions, resembles_holiday};
+use super::holidays::{is_local_holiday, names_regions, resembles_holiday};
 use super::title::{Title, possible_names, words};
 use super::vocabulary::{self, Phrases};
 use super::{
@@ -18,7 +18,8 @@ const GOOGLE_OUT_OF_OFFICE: &str = "This is an out-of-office event";
 pub(super) struct Classifier<'a> {
     filter: &'a CalendarFilter,
     is_holiday_feed: bool,
-    is_rota: bool,
+    /// Whether it lists shifts or other work, so that an event without a label may be work too.
+    has_work: bool,
     /// Whether this is someone's everyday calendar, where only marked events are time off.
     pub(super) is_personal: bool,
     pub(super) has_appointments: bool,
@@ -39,8 +40,10 @@ impl<'a> Classifier<'a> {
         // A few half days do not turn a list of holidays into a personal calendar.
         let is_mostly_appointments = appointments >= 2 && appointments * 2 >= feed.events.len();
         let is_personal = !is_holiday_feed && (has_clear_sign || is_mostly_appointments);
-        let is_rota = vocabulary::contains(&words(&feed.publisher), vocabulary::ROTA);
-        Self { filter, is_holiday_feed, is_rota, is_personal, has_appointments: appointments > 0 }
+        let is_work = |title: &Title| title.has(vocabulary::WORK) && !title.is_from_hr_tool();
+        let has_work = vocabulary::contains(&words(&feed.publisher), vocabulary::ROTA)
+            || (!is_holiday_feed && titles.iter().any(is_work));
+        Self { filter, is_holiday_feed, has_work, is_personal, has_appointments: appointments > 0 }
     }
 
     pub(super) fn classify(&self, event: &CalendarEvent, title: &Title) -> Result<TimeOffKind, IgnoreReason> {
@@ -115,7 +118,7 @@ impl<'a> Classifier<'a> {
         if title.has(vocabulary::WORK) || title.is_one_of(AVAILABILITY) || (is_short && is_booked(event)) {
             return Err(IgnoreReason::Meeting);
         }
-        if title.has(vocabulary::CELEBRATION)
+        if (title.has(vocabulary::CELEBRATION) || event.title.contains('🎂'))
             && label != Some(TimeOffKind::Leave)
             && !self.is_official_celebration(title)
         {
@@ -125,7 +128,8 @@ impl<'a> Classifier<'a> {
             Some(TimeOffKind::Holiday) if is_short && self.is_personal => Err(IgnoreReason::Meeting),
             Some(kind) => Ok(kind),
             None if is_short && !self.is_holiday_feed && !title.has_amount() => Err(IgnoreReason::Meeting),
-            None if self.is_personal || (self.is_rota && !is_unmistakable_holiday(title)) => {
+            None if self.is_personal => Err(IgnoreReason::NotMarked),
+            None if self.has_work && !title.is_from_hr_tool() && !resembles_holiday(title) => {
                 Err(IgnoreReason::NotMarked)
             }
             None => Ok(TimeOffKind::Unlabeled),
@@ -143,7 +147,9 @@ fn label(event: &CalendarEvent, title: &Title) -> Option<TimeOffKind> {
     let has = |phrases| title.has(phrases) || vocabulary::contains(&categories, phrases);
     let is_described_as_holiday =
         vocabulary::starts_with(&words(first_line(event)), vocabulary::PUBLIC_HOLIDAY).is_some();
-    if has(vocabulary::PUBLIC_HOLIDAY) || is_described_as_holiday {
+    // In `Ann OOO - bank holiday`, the holiday is only the reason for Ann's leave.
+    let is_own_leave = title.has(vocabulary::LEAVE) && !title.has(&["company day off"]);
+    if (has(vocabulary::PUBLIC_HOLIDAY) && !is_own_leave) || is_described_as_holiday {
         Some(TimeOffKind::PublicHoliday)
     } else if is_leave(event, title) || has(vocabulary::LEAVE) {
         Some(TimeOffKind::Leave)

@@ -2,7 +2,7 @@
 
 use pd_base::zone::Zone;
 
-use super::title::{Title, Word, is_capitalized, is_whole_name, words};
+use super::title::{Title, Word, is_capitalized, possible_names, words};
 use super::vocabulary::{self, Phrases};
 
 /// A title needs one of these to be the name of a well-known holiday.
@@ -23,6 +23,9 @@ const QUALIFIERS: Phrases = &[
     "day", "eve", "after", "observed", "substitute", "monday", "sunday", "saturday", "second", "jr", "lunar", "chinese", "al",
     "fitr", "adha", "christi", "maria", "erster", "zweiter", "tag der", "lundi de",
 ];
+/// These say which bank or company holiday is meant.
+const SEASONS: Phrases =
+    &["may", "june", "august", "october", "spring", "autumn", "fall", "break", "observed", "substitute"];
 /// `Founders Day` may be a holiday, but a day of one of these kinds is one person's.
 const PERSONAL_DAYS: Phrases =
     &["half", "full", "personal", "flex", "study", "moving", "wedding", "duvet", "wellness"];
@@ -66,12 +69,17 @@ pub(super) fn names_regions(title: &Title) -> bool {
         && (vocabulary::contains(last, &["office", "only"]) || (last.len() > 1 && last.iter().all(is_code)))
 }
 
-/// The part of a public holiday's title that could be a person, as in `Carl Jones (Bank Holiday)`.
-pub(super) fn possible_person(title: &Title) -> Option<&[Word]> {
-    let is_name = |segment: &&Vec<Word>| {
-        is_whole_name(segment) && is_capitalized(&segment[0]) && !is_named_day(segment)
+/// Whether a public holiday's title has words that could be a person, as `Carl Jones (Bank Holiday)` does.
+pub(super) fn may_name_person(title: &Title) -> bool {
+    let is_name = |words: &&[Word]| {
+        is_capitalized(&words[0]) && !is_holiday_name(words) && !vocabulary::contains(words, SEASONS)
     };
-    title.segments.iter().filter(|_| title.has(vocabulary::PUBLIC_HOLIDAY)).find(is_name).map(Vec::as_slice)
+    let mut others = title
+        .segments
+        .iter()
+        .filter(|segment| !is_named_day(segment))
+        .flat_map(|segment| possible_names(segment));
+    title.has(vocabulary::PUBLIC_HOLIDAY) && others.any(|words| is_name(&words))
 }
 
 /// How sure it is that the unlabeled events of a feed are holidays for everyone.

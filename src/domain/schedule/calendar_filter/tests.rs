@@ -298,6 +298,11 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
         (day("Heilige Drei Könige (BW, BY, ST)"), "RegionalHoliday"),
         (day("Groundhog Day"), "Observance"),
         (day("Ann Lee - Personal Day"), "Ann Lee"),
+        (day("Ann OOO - bank holiday"), "Ann Lee"),
+        (day("Dave PTO (public holiday)"), "unknown Dave"),
+        (day("Dave bank holiday"), "unknown Dave"),
+        (day("Bob working bank holiday"), "Meeting"),
+        (day("Spring bank holiday"), "everyone"),
         (day("Vacation for Ann"), "Ann Lee"),
         (day("Medical leave: Ann Lee"), "Ann Lee"),
         (day("Company holiday party"), "Meeting"),
@@ -309,4 +314,18 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
         check(&auto(), ANN, &[(event, expected)]);
     }
     check(&auto(), EVERYONE, &[(day("Ann Lee - Vacation"), "Ann Lee"), (day("Christmas Day"), "everyone")]);
+}
+
+#[test]
+fn an_event_without_a_label_is_not_time_off_in_a_mixed_calendar() {
+    check(&auto(), ANN, &[(day("Vacation"), "Ann Lee"), (day("Dentist"), "NotMarked")]);
+    check(&auto(), EVERYONE, &[(day("Sprint planning"), "Meeting"), (day("Ann"), "NotMarked")]);
+}
+
+#[test]
+fn a_title_can_list_several_people() {
+    for title in ["Ann, Bob OOO", "Ann/Bob OOO", "Ann, Bob and Zed OOO"] {
+        check(&auto(), EVERYONE, &[(day(title), "Ann Lee, Bob O'Brien")]);
+    }
+    check(&auto(), EVERYONE, &[(day("Stone, Ann OOO"), "unknown Stone Ann")]);
 }

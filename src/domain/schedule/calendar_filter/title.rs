@@ -29,6 +29,7 @@ pub(super) struct Title {
 pub(super) struct Word {
     typed: String,
     normalized: String,
+    pub(super) follows_comma: bool,
 }
 
 impl AsRef<str> for Word {
@@ -40,7 +41,7 @@ impl AsRef<str> for Word {
 impl Title {
     pub(super) fn parse(text: &str) -> Self {
         let text = expand_leave_code(text);
-        let separated = text.replace(" - ", "|").replace('&', " & ");
+        let separated = text.replace(" - ", "|").replace(['&', '/'], " & ");
         let segments = separated.split(['(', ')', '[', ']', ':', '|', ';', '–', '—', '½']).map(split_words);
         Self {
             segments: segments.filter(|segment| !segment.is_empty()).collect(),
@@ -59,6 +60,10 @@ impl Title {
 
     pub(super) fn has_segment(&self, phrases: Phrases) -> bool {
         self.segments.iter().any(|segment| vocabulary::starts_with(segment, phrases) == Some(segment.len()))
+    }
+
+    pub(super) fn is_from_hr_tool(&self) -> bool {
+        self.has_amount() || self.has_type_prefix
     }
 
     /// Whether it ends with an amount of leave, such as `3 days`.
@@ -132,13 +137,21 @@ fn is_number(word: &str) -> bool {
 
 fn split_words(text: &str) -> Vec<Word> {
     let is_in_word = |c: char| c.is_alphanumeric() || is_combining_mark(c) || "'’&+".contains(c);
-    let words = text.split(|c| !is_in_word(c)).map(|word| {
-        let typed = word.strip_suffix("'s").or(word.strip_suffix("’s")).unwrap_or(word);
-        let letters = typed.chars().flat_map(char::to_lowercase);
-        let letters = letters.filter(|c| !is_combining_mark(*c) && !"'’".contains(*c));
-        Word { typed: typed.to_owned(), normalized: letters.map(without_accent).collect() }
-    });
-    words.filter(|word| !word.normalized.is_empty()).collect()
+    let mut words = Vec::new();
+    for clause in text.split(',') {
+        let mut follows_comma = !words.is_empty();
+        for word in clause.split(|c| !is_in_word(c)) {
+            let typed = word.strip_suffix("'s").or(word.strip_suffix("’s")).unwrap_or(word);
+            let letters = typed.chars().flat_map(char::to_lowercase);
+            let letters = letters.filter(|c| !is_combining_mark(*c) && !"'’".contains(*c));
+            let normalized: String = letters.map(without_accent).collect();
+            if !normalized.is_empty() {
+                words.push(Word { typed: typed.to_owned(), normalized, follows_comma });
+                follows_comma = false;
+            }
+        }
+    }
+    words
 }
 
 fn is_combining_mark(c: char) -> bool {
