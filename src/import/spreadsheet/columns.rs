@@ -107,7 +107,10 @@ impl<'t> Columns<'t> {
         let has_end = header.has(Field::End) || header.has(Field::EndTime);
         for field in TIME_FIELDS {
             let Some(column) = header.column(field, &mut problems) else { continue };
-            let remarks = read_remarks(table, column, builder, &mut problems);
+            let mut remarks = read_remarks(table, column, builder, &mut problems);
+            if !has_end && remarks.reading.is_none() && holds_weekends(table, column) {
+                remarks.reading = readings("sat-sun").pop();
+            }
             times.push(TimeColumn {
                 field,
                 index: column.index,
@@ -200,6 +203,7 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
         column.field = match column.field {
             // Next to `Night`, a column called `Day` holds people instead of weekdays.
             Some(Field::Weekday | Field::Shift) if most(&|value| builder.directory.knows(value)) => None,
+            Some(Field::Date) if has_word(&column.name, &["weekend"]) && !most(&is_date) => None,
             // `Week #` next to `Week commencing`.
             Some(Field::Week) if has_start && most(&|value| value.len() <= 2) => Some(Field::Notes),
             Some(Field::WeekEnding) if has_start => Some(Field::End),
@@ -227,6 +231,13 @@ fn with_fields_from_values(table: &Table, builder: &Builder<'_>) -> Header {
         };
     }
     header
+}
+
+/// Whether each cell is the date on which a weekend starts.
+fn holds_weekends(table: &Table, column: &Column) -> bool {
+    let is_single_date =
+        |value| readings(value).iter().all(|reading| reading.end.is_none() && reading.start.time.is_none());
+    has_word(&column.header, &["weekend", "weekends"]) && table.values(column.index).all(is_single_date)
 }
 
 fn read_remarks(
@@ -347,6 +358,16 @@ fn schedule_columns(
             Some(column.name.clone())
         };
         found.push(PersonColumn { cells: PersonCells::Single(column.index), slot, schedule });
+    }
+    let weekends: Vec<(Option<String>, Vec<Weekday>)> = found
+        .iter()
+        .filter(|people| people.slot.days.contains(&Weekday::Saturday) && people.slot.days.len() <= 3)
+        .map(|people| (people.schedule.clone(), people.slot.days.clone()))
+        .collect();
+    for people in &mut found {
+        if let Some((_, days)) = weekends.iter().find(|(schedule, _)| *schedule == people.schedule) {
+            people.slot.leave_out(days);
+        }
     }
     found
 }

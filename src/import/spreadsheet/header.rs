@@ -106,7 +106,7 @@ pub(super) const ROTA: Vocabulary = Vocabulary {
         TIME_ZONE,
         (Field::Schedule, "schedule schedulename rota rotation role level tier"),
         (Field::Shift, "shift shifts shiftname shifttype schicht"),
-        (Field::Date, "date dates daterange shiftdate dutydate datum fecha"),
+        (Field::Date, "date dates weekend weekendof daterange shiftdate dutydate datum fecha"),
         (
             Field::Week,
             "week weekof weekstart weekstarting weekcommencing weekbeginning wc weeknumber weekno woche kw semaine",

@@ -343,10 +343,12 @@ fn spacing(dates: &BTreeSet<Date>) -> Spacing {
     let is_nearly_weekly = gaps.len() > 1
         && usize::try_from(gaps.iter().sum::<i32>()).is_ok_and(|days| days / gaps.len() >= 6)
         && (gaps.contains(&7) || gaps.iter().all(|days| (5..=9).contains(days)));
+    let is_twice_a_week =
+        gaps.len() > 1 && *shortest > 1 && gaps.windows(2).all(|pair| pair[0] + pair[1] == 7);
     let is_monthly = dates.iter().all(|date| date.day() == first.day());
     if is_same_weekday && *shortest == 7 && first.weekday() != Weekday::Saturday {
         Spacing::Weekly
-    } else if is_same_weekday || is_regular || is_monthly || is_nearly_weekly {
+    } else if is_same_weekday || is_regular || is_monthly || is_nearly_weekly || is_twice_a_week {
         Spacing::Unclear
     } else {
         Spacing::Daily

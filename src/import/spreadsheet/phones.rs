@@ -60,8 +60,11 @@ pub(super) fn phone(cell: &str, country_code: Option<CountryCode>) -> Result<Str
     }
     // Only North American numbers are written `(415) 555-0100`, and they never start with a zero.
     let is_north_american = digits.len() == 10 && !digits.starts_with('0');
+    let is_written_as_north_american = cell.find(')') == Some(4)
+        || (matches!(country_code, Some(CountryCode::Assumed(_)))
+            && cell.split('-').map(str::len).eq([3, 3, 4]));
     let is_foreign =
-        if code == 1 { !is_north_american } else { is_north_american && cell.find(')') == Some(4) };
+        if code == 1 { !is_north_american } else { is_north_american && is_written_as_north_american };
     if is_foreign {
         return Err(format!("{quoted} does not look like a number of country code {code}; {FIX}"));
     }

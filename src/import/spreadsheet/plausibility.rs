@@ -28,7 +28,7 @@ fn days(from: Timestamp, to: Timestamp) -> u64 {
 }
 
 /// Sorts the shifts, and joins those of one user that overlap. Only one user can be on call for a schedule.
-pub(super) fn without_overlaps(mut shifts: Vec<Shift>, problems: &mut Problems) -> Vec<Shift> {
+pub(super) fn without_overlaps(mut shifts: Vec<Shift>, zone: &Zone, problems: &mut Problems) -> Vec<Shift> {
     shifts.sort_by_key(|shift| (shift.start, shift.place));
     let mut kept: Vec<Shift> = Vec::new();
     for shift in shifts {
@@ -37,8 +37,8 @@ pub(super) fn without_overlaps(mut shifts: Vec<Shift>, problems: &mut Problems) 
             Some(last) => problems.add_once(
                 shift.place,
                 format!(
-                    "{}'s shift overlaps {}'s ({}); correct the times, or use a separate schedule",
-                    shift.user.name, last.user.name, last.place
+                    "{}'s shift overlaps {}'s ({}) from {} to {}; correct the times, set the handoff time with --at, or use a separate schedule",
+                    shift.user.name, last.user.name, last.place, zone.format(shift.start), zone.format(shift.end.min(last.end))
                 ),
             ),
             None => kept.push(shift),
@@ -60,6 +60,14 @@ pub(super) fn check_distances(shifts: &[Shift], problems: &mut Problems, notes: 
         }
     }
     let length = |shift: &Shift| days(shift.start, shift.end);
+    let shortest = shifts.iter().map(length).min().unwrap_or_default().max(7);
+    if let Some(shift) = shifts.iter().find(|shift| length(shift) > 3 * shortest) {
+        notes.insert(format!(
+            "the shift in {} lasts {} days, much longer than others; check its dates",
+            shift.place,
+            length(shift)
+        ));
+    }
     if shifts.iter().any(|shift| length(shift) <= USUAL_DAYS) {
         for shift in shifts.iter().filter(|shift| length(shift) > FAR_DAYS) {
             let message =

@@ -361,8 +361,11 @@ impl<'a> Builder<'a> {
         }
         self.schedules.retain(|schedule| schedule.end > self.now);
         for schedule in &mut self.schedules {
-            schedule.shifts =
-                plausibility::without_overlaps(std::mem::take(&mut schedule.shifts), &mut self.problems);
+            schedule.shifts = plausibility::without_overlaps(
+                std::mem::take(&mut schedule.shifts),
+                &schedule.zone,
+                &mut self.problems,
+            );
             plausibility::check_distances(&schedule.shifts, &mut self.problems, &mut self.notes);
             if let Some(first) = schedule.shifts.first() {
                 plausibility::check_first_shift(

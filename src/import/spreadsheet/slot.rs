@@ -42,8 +42,14 @@ const PARTS_OF_DAY: [&str; 26] = [
     "spät",
     "nuit",
 ];
-const PHRASES_FOR_PARTS: [&str; 5] =
-    ["business hours", "office hours", "working hours", "after hours", "out of hours"];
+const OFFICE_HOURS: [(&str, Office); 6] = [
+    ("business hours", Office::Open),
+    ("office hours", Office::Open),
+    ("working hours", Office::Open),
+    ("after hours", Office::Closed),
+    ("out of hours", Office::Closed),
+    ("ooh", Office::Closed),
+];
 const WHOLE_DAY: [&str; 7] = ["all day", "full day", "whole day", "24h", "24 hours", "24 hrs", "24/7"];
 /// Words that name no schedule.
 const FILLERS: [&str; 9] = ["shift", "on", "call", "on-call", "oncall", "duty", "cover", "only", "-"];
@@ -62,10 +68,18 @@ pub(super) struct Slot {
     /// Empty for all days.
     pub(super) days: Vec<Weekday>,
     pub(super) hours: SlotHours,
+    pub(super) office: Option<Office>,
     /// The zone of the hours, if the text names one.
     pub(super) zone: Option<String>,
     /// The rest of the text, which may name a schedule.
     pub(super) label: String,
+}
+
+/// In a row for several days, the whole weekend is out of hours.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Office {
+    Open,
+    Closed,
 }
 
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -99,10 +113,10 @@ impl Slot {
         }
         let mut part_of_day = None;
         let folded = fold(&rest).replace('-', " ");
-        if let Some(phrase) =
-            PHRASES_FOR_PARTS.iter().find(|phrase| folded.trim_end_matches(" shift") == **phrase)
-        {
+        let name = folded.trim_end_matches(" shift");
+        if let Some((phrase, office)) = OFFICE_HOURS.iter().find(|(phrase, _)| name == *phrase) {
             (part_of_day, rest) = (Some((*phrase).to_owned()), String::new());
+            slot.office = Some(*office);
         } else if WHOLE_DAY.contains(&folded.as_str()) {
             rest = String::new();
         }
@@ -160,6 +174,13 @@ impl Slot {
         continues
     }
 
+    /// Next to a column for the weekend, `Day` and `Night` are for the other days.
+    pub(super) fn leave_out(&mut self, taken: &[Weekday]) {
+        if self.days.is_empty() && self.hours != SlotHours::Unrestricted && !taken.is_empty() {
+            self.days = Weekday::Monday.cycle_forward().take(7).filter(|day| !taken.contains(day)).collect();
+        }
+    }
+
     pub(super) fn is_restricted(&self) -> bool {
         !self.days.is_empty() || self.hours != SlotHours::Unrestricted
     }
@@ -175,6 +196,7 @@ impl Slot {
         Self {
             days: days.clone(),
             hours: hours.clone(),
+            office: self.office.or(other.office),
             zone: self.zone.clone().or(other.zone.clone()),
             label: self.label.clone(),
         }
@@ -217,6 +239,13 @@ impl Slot {
             if !self.days.is_empty() && !self.days.contains(&day.weekday()) {
                 continue;
             }
+            let is_long_row = period.end.civil > period.start.civil.saturating_add(1.day());
+            let is_weekend = matches!(day.weekday(), Weekday::Saturday | Weekday::Sunday);
+            let hours = match self.office.filter(|_| is_long_row && is_weekend && self.days.is_empty()) {
+                Some(Office::Open) => continue,
+                Some(Office::Closed) => hours.map(|night| Hours { start: night.end, end: night.end }),
+                None => hours,
+            };
             let (start, end) = match hours {
                 Some(Hours { start, end }) if end > start => (at(day.date(), start), at(day.date(), end)),
                 Some(Hours { start, end }) => {
@@ -303,7 +332,7 @@ fn split_hours(text: &str) -> Option<(&str, Slot)> {
             Hours::parse(times).map(|hours| (Vec::new(), hours)).or_else(|| over_several_days(times))?;
         Some((
             &text[..index],
-            Slot { days, hours: SlotHours::Known(hours), zone: zone.clone(), label: String::new() },
+            Slot { days, hours: SlotHours::Known(hours), zone: zone.clone(), ..Slot::default() },
         ))
     })
 }

@@ -59,7 +59,8 @@ const NOT_ON_CALL: [&str; 21] = [
     "vertretung",
 ];
 /// Headers of columns whose capitalized values are not people.
-const NOT_PEOPLE: [&str; 14] = [
+const NOT_PEOPLE: [&str; 15] = [
+    "manager",
     "team",
     "status",
     "month",

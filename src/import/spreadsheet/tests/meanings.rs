@@ -309,3 +309,35 @@ fn typos_do_not_change_what_the_other_rows_mean() {
         ("Week,ops,Out of office\n2027-01-04,Ann,Jörg", "", "may replace others or be absent"),
     ]);
 }
+
+#[test]
+fn weekends_are_not_business_hours() {
+    let hours = "--hours business hours=09:00-17:00 --hours out of hours=17:00-09:00";
+    check(&[
+        (
+            "Start,End,Business hours,Out of hours\n2027-01-08,2027-01-10,Ann,Jörg",
+            hours,
+            "ops 27-01-08 09:00 27-01-08 17:00 ann\nops 27-01-08 17:00 27-01-11 09:00 joerg",
+        ),
+        (
+            "Start,End,Night (8pm-8am),Weekend\n2027-01-08,2027-01-10,Ann,Jörg",
+            "--at 08:00",
+            "ops 27-01-08 20:00 27-01-09 08:00 ann\nops 27-01-09 08:00 27-01-11 08:00 joerg",
+        ),
+        (
+            "Week,Night (8pm-8am),Weekend\n2027-01-04,Ann,Jörg",
+            "",
+            "from Sat 9 Jan 2027 00:00 to Sat 9 Jan 2027 08:00; correct the times, set the handoff time with --at",
+        ),
+        (
+            "Weekend,Name\n2027-01-09,Ann\n2027-01-16,Jörg",
+            "",
+            "ops 27-01-09 00:00 27-01-11 00:00 ann\nops 27-01-16 00:00 27-01-18 00:00 joerg",
+        ),
+        (
+            "Date,Shift,Name\n2027-01-04,Weekday,Ann\n2027-01-09,Weekend,Jörg\n2027-01-11,Weekday,Ann",
+            "",
+            "--per week",
+        ),
+    ]);
+}

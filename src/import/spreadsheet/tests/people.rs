@@ -45,6 +45,7 @@ fn mangled_phone_numbers_are_rejected() {
         ("+49 30 1234578 / 79", None, "looks like two numbers"),
         ("+49 30 / 1234578", None, "+49301234578"),
         ("+1 415 555 267", None, "must have ten digits"),
+        ("718-555-0111", Some(44), "does not look like a number of country code 44"),
         ("", None, "no phone"),
     ];
     check_all(cases.map(|(cell, country_code, expected)| {
