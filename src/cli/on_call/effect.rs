@@ -72,7 +72,7 @@ pub(crate) fn describe(effect: &Effect) -> String {
             if effect.unchanged {
                 "  already up to date; nothing changed"
             } else {
-                "  no shifts are affected"
+                "  no shifts are reassigned"
             }
             .to_owned(),
         );

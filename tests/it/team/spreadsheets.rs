@@ -86,6 +86,17 @@ fn a_rota_is_planned_imported_once_and_corrected() {
 }
 
 #[test]
+fn time_off_during_an_imported_shift_warns_that_nobody_covers_it() {
+    let office = office();
+    write(&office, "rota.csv", "Week,Primary\n2041-01-14,Dan\n2041-01-21,Bob");
+    office.run("pd import rota rota.csv --at 9am --zone UTC");
+    has(
+        &office.run("pd away 'Jan 15-16' --user dan --yes 2>&1"),
+        &["no shifts are reassigned", "nobody is covering for Dan in Primary"],
+    );
+}
+
+#[test]
 fn an_import_that_fails_in_one_schedule_changes_none() {
     let office = office();
     write(
