@@ -139,23 +139,28 @@ fn a_disk_that_turns_read_only_under_load_loses_nothing() {
     let mut chance = Rng::new(seed("read-only under load"));
     let (mut world, switch) = start(Fixture::prepare(""));
     let load = world.load("load");
-    for _ in 0..CHANGES {
+    // If the disk changes during a commit, its content is unknown and the server exits. The exit can come
+    // after the disk has recovered, so it is watched for during the whole wait.
+    let mut wait_for_an_event = || {
         let before = load.accepted();
-        world.rig.wait_until("an event is accepted", LIMIT, || load.accepted() > before);
+        let is_accepted = poll(LIMIT, || {
+            if world.rig.wait_for_exit(Duration::ZERO).is_some() {
+                assert!(names_fatal_error(&world.rig.output()), "{}", world.rig.output());
+                world.rig.up();
+                load.redirect(&world.rig.context().address);
+            }
+            load.accepted() > before
+        });
+        assert!(is_accepted, "no event was accepted within {LIMIT:?}\n{}", world.rig.output());
+    };
+    for _ in 0..CHANGES {
+        wait_for_an_event();
         std::thread::sleep(Duration::from_millis(chance.below(400)));
         switch.read_only();
         std::thread::sleep(Duration::from_millis(100 + chance.below(900)));
-        // If it became read-only between a write and its sync, the content of the disk is unknown, and the server ends.
-        let ended = world.rig.wait_for_exit(Duration::ZERO);
         switch.recover();
-        if ended.is_some() {
-            assert!(names_fatal_error(&world.rig.output()), "{}", world.rig.output());
-            world.rig.up();
-            load.redirect(&world.rig.context().address);
-        }
     }
-    let before = load.accepted();
-    world.rig.wait_until("events are accepted again", LIMIT, || load.accepted() > before);
+    wait_for_an_event();
     world.check_promises(&load.finish());
 }
 
