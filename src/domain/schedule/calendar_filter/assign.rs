@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::classify::is_out_of_office;
-use super::holidays::{FeedKind, is_unmistakable_holiday, may_name_person, resembles_holiday};
+use super::classify::{is_observance, is_out_of_office};
+use super::holidays::{FeedKind, FeedSigns, is_unmistakable_holiday, may_name_person, resembles_holiday};
 use super::title::{self, Title, Word};
 use super::{
     CalendarEvent, Decision, Decisions, Directory, IgnoreReason, PeopleMode, TimeOffKind, vocabulary,
@@ -107,11 +107,16 @@ impl Assigner<'_> {
         };
         let time_off: Vec<&Title> =
             events.iter().filter(|event| event.kind.is_ok()).map(|event| event.title).collect();
-        let has_observances = events.iter().any(|event| event.kind == Err(IgnoreReason::Observance));
+        let signs = FeedSigns {
+            has_marked_observances: events.iter().any(|classified| is_observance(classified.event)),
+            has_personal_leave: events
+                .iter()
+                .any(|event| event.is_leave() && !resembles_holiday(event.title)),
+        };
         let leave = events.iter().filter(|event| event.is_leave());
         Feed {
             names_people,
-            kind: FeedKind::of(self.publisher, &time_off, has_observances),
+            kind: FeedKind::of(self.publisher, &time_off, signs),
             // People copy their leave into their colleagues' calendars.
             is_personal: self.is_personal || events.iter().any(ClassifiedEvent::is_announcement),
             has_leave: events.iter().any(|event| event.kind == Ok(TimeOffKind::Leave)),
@@ -185,7 +190,12 @@ impl Assigner<'_> {
         if kind == TimeOffKind::Included && resembles_holiday(classified.title) {
             return true;
         }
-        !feed.names_people && feed.kind.has_holiday(classified.title)
+        // `Ann's Big Day` has the form of a holiday, but only a public holiday feed is trusted with `Victoria Day`.
+        let starts_like_user =
+            classified.title.words.get(..1).is_some_and(|first| !self.directory.named(first).is_empty());
+        !feed.names_people
+            && feed.kind.has_holiday(classified.title)
+            && (feed.kind == FeedKind::Holidays || !starts_like_user)
     }
 
     /// The calendar's only user, who gets the events that name nobody.
@@ -195,21 +205,17 @@ impl Assigner<'_> {
     }
 
     fn names_people(&self, events: &[ClassifiedEvent<'_>]) -> bool {
-        let mut time_off = 0;
-        let mut first_names = 0;
         let mut strangers = BTreeSet::new();
         for classified in events.iter().filter(|classified| classified.may_be_personal()) {
-            time_off += 1;
             if self.participants(classified).iter().any(|user| Some(*user) != self.owner()) {
                 return true;
             }
             for name in self.names(classified) {
                 if !name.users.is_empty() {
-                    if classified.is_leave() || name.words.len() > 1 {
+                    // A user may be called Noel or May, so a first name in a holiday's title proves nothing.
+                    if classified.is_leave() || name.words.len() > 1 || !resembles_holiday(classified.title) {
                         return true;
                     }
-                    // A user may be called Noel or Victoria, so one such title proves nothing.
-                    first_names += 1;
                 } else if classified.is_leave() && title::is_full_name(name.words) {
                     if classified.title.is_from_hr_tool() {
                         return true;
@@ -220,7 +226,7 @@ impl Assigner<'_> {
         }
         // In one person's calendar, a single `Vacation: New York` is more likely a place.
         let strangers_needed = if self.owner().is_some() { 2 } else { 1 };
-        strangers.len() >= strangers_needed || first_names * 2 > time_off || has_name_column(events)
+        strangers.len() >= strangers_needed || has_name_column(events)
     }
 
     fn whose(

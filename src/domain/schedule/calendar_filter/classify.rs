@@ -193,7 +193,7 @@ fn first_line(event: &CalendarEvent) -> &str {
 }
 
 /// Google translates the word "Observance", but in every language the next line gives the menu path for hiding them.
-fn is_observance(event: &CalendarEvent) -> bool {
+pub(super) fn is_observance(event: &CalendarEvent) -> bool {
     let mut rest = event.description.lines().skip(1);
     let has_menu_path = rest.any(|line| line.contains("Google") && line.contains(" > "));
     has_menu_path || first_line(event).eq_ignore_ascii_case("observance")

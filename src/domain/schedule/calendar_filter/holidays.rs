@@ -42,12 +42,13 @@ const LEAVE_PUBLISHERS: Phrases =
 /// Countries and regions with many offices. Cities are found among the time zones.
 #[rustfmt::skip]
 const PLACES: Phrases = &[
-    "only", "us", "usa", "uk", "emea", "apac", "latam", "united states", "united kingdom", "england", "scotland", "wales",
+    "only", "us", "usa", "uk", "nz", "emea", "apac", "latam", "united states", "united kingdom", "england", "scotland", "wales",
     "ireland", "germany", "bavaria", "bayern", "austria", "switzerland", "france", "spain", "portugal", "italy", "netherlands",
     "belgium", "poland", "romania", "ukraine", "sweden", "norway", "denmark", "finland", "israel", "india", "china", "japan",
     "korea", "philippines", "australia", "new zealand", "canada", "mexico", "brazil", "argentina", "new york", "san francisco",
     "munich", "bangalore",
 ];
+/// Not `Pacific` or `Indian`, which have zones called Easter and Christmas.
 const ZONE_REGIONS: [&str; 5] = ["Europe", "America", "Asia", "Australia", "Africa"];
 
 /// Whether a holiday is for one place, as `Company holiday - India` and `Berlin office closed` are.
@@ -92,18 +93,33 @@ pub(super) enum FeedKind {
     Other,
 }
 
+/// What a feed's events show about it, apart from their titles' resemblance to holidays.
+#[derive(Clone, Copy)]
+pub(super) struct FeedSigns {
+    /// Google marks the observances in its holiday feeds, in any language. A title such as `Halloween` is no such sign,
+    /// because teams add those to their own calendars.
+    pub(super) has_marked_observances: bool,
+    pub(super) has_personal_leave: bool,
+}
+
 impl FeedKind {
-    /// `titles` are those of the events that may be time off. Google's holiday feeds have observances in any language.
-    pub(super) fn of(publisher: &str, titles: &[&Title], has_observances: bool) -> Self {
+    /// `titles` are those of the events that may be time off.
+    pub(super) fn of(publisher: &str, titles: &[&Title], signs: FeedSigns) -> Self {
         let publisher = words(publisher);
         let is_about = |phrases| vocabulary::contains(&publisher, phrases);
-        let is_mostly_holidays =
-            titles.iter().filter(|title| resembles_holiday(title)).count() * 2 > titles.len();
-        let says_holidays =
-            is_about(HOLIDAY_PUBLISHERS) || (is_about(vocabulary::HOLIDAY) && is_mostly_holidays);
-        if has_observances || (says_holidays && !is_about(LEAVE_PUBLISHERS) && !is_about(vocabulary::LEAVE)) {
-            Self::Holidays
-        } else if is_mostly_holidays {
+        let resembling = titles.iter().filter(|title| resembles_holiday(title)).count();
+        let is_mostly_holidays = resembling * 2 > titles.len();
+        // `US Holidays` lists public holidays, but `Holidays` alone may be where a British team enters its leave.
+        let says_public_holidays = is_about(HOLIDAY_PUBLISHERS)
+            || (is_about(vocabulary::HOLIDAY) && is_about(PLACES) && is_mostly_holidays);
+        let says_leave = is_about(LEAVE_PUBLISHERS) || is_about(vocabulary::LEAVE);
+        if (signs.has_marked_observances || says_public_holidays) && !says_leave && !signs.has_personal_leave
+        {
+            return Self::Holidays;
+        }
+        // `Demo Day` and `Release Day` resemble holidays too, so the feed's name or well-known holidays must back them up.
+        let well_known = titles.iter().filter(|title| is_well_known(title)).count();
+        if is_mostly_holidays && (is_about(vocabulary::HOLIDAY) || well_known * 2 > resembling) {
             Self::MostlyHolidays
         } else {
             Self::Other
@@ -133,6 +149,10 @@ pub(super) fn resembles_holiday(title: &Title) -> bool {
 /// Whether the title is a holiday in any feed. `Easter` and `Noel` alone could be someone's time off.
 pub(super) fn is_unmistakable_holiday(title: &Title) -> bool {
     title.words.len() > 1 && is_holiday_name(&title.words)
+}
+
+fn is_well_known(title: &Title) -> bool {
+    title.has(vocabulary::PUBLIC_HOLIDAY) || title.segments.iter().any(|segment| is_holiday_name(segment))
 }
 
 fn is_named_day(segment: &[Word]) -> bool {

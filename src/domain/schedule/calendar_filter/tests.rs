@@ -19,6 +19,14 @@ fn id(index: usize) -> UserId {
     format!("PUSER0{index}").parse().unwrap()
 }
 
+fn directory() -> Directory {
+    let mut directory = Directory::default();
+    for (index, (name, email)) in PEOPLE.iter().enumerate() {
+        directory.add(id(index), name, email);
+    }
+    directory
+}
+
 fn day(title: &str) -> CalendarEvent {
     CalendarEvent { title: title.to_owned(), length: EventLength::Days, ..CalendarEvent::default() }
 }
@@ -44,13 +52,9 @@ fn invited(title: &str, organizer: &str, attendees: &[&str]) -> CalendarEvent {
 /// Decides the events as one feed, and compares each with who should be off or why it should be ignored.
 #[track_caller]
 fn check(filter: &CalendarFilter, users: &[usize], cases: &[(CalendarEvent, &str)]) {
-    let mut directory = Directory::default();
-    for (index, (name, email)) in PEOPLE.iter().enumerate() {
-        directory.add(id(index), name, email);
-    }
     let events = cases.iter().map(|(event, _)| event.clone()).collect();
     let users: Vec<UserId> = users.iter().copied().map(id).collect();
-    let decisions = decide(&FeedContent { publisher: String::new(), events }, filter, &directory, &users);
+    let decisions = decide(&FeedContent { publisher: String::new(), events }, filter, &directory(), &users);
     let names = |users: &[UserId]| {
         let named = (0..PEOPLE.len()).filter(|index| users.contains(&id(*index)));
         named.map(|index| PEOPLE[index].0).collect::<Vec<_>>().join(", ")
@@ -274,6 +278,65 @@ fn a_holiday_is_everyones_only_if_its_title_or_its_feed_shows_it() {
     assert_eq!(everyones("Company holidays", &titles), 3);
     assert_eq!(everyones("", &titles), 3);
     assert_eq!(everyones("Holidays", &["Yara", "Zed", "Yara Christmas", "Boxing Day"]), 1);
+}
+
+/// Holidays and observances change how the rest of a feed is read, so every combination of them is tried.
+#[test]
+fn holidays_in_a_team_calendar_do_not_make_personal_events_apply_to_everyone() {
+    let groups: [&[&str]; 6] = [
+        &["Valentine's Day"],
+        &["Christmas Day", "Boxing Day", "Good Friday", "Easter Monday", "New Year's Day", "Labor Day"],
+        &["Company holiday"],
+        &["Ann"],
+        &["Annie OOO"],
+        &["Yara", "Zed Stone", "Ann's Big Day"],
+    ];
+    let personal = groups[3..].concat();
+    let users: Vec<UserId> = EVERYONE.iter().copied().map(id).collect();
+    for publisher in ["", "Holidays", "Platform holidays", "Team calendar", "UK team holidays"] {
+        for chosen in 0..1 << groups.len() {
+            let chosen_groups = groups.iter().enumerate().filter(|(index, _)| chosen >> index & 1 == 1);
+            let titles: Vec<&str> = chosen_groups.flat_map(|(_, group)| group.iter().copied()).collect();
+            let events = titles.iter().copied().map(day).collect();
+            let feed = FeedContent { publisher: publisher.to_owned(), events };
+            let decisions = decide(&feed, &auto(), &directory(), &users).events;
+            for (title, decision) in titles.iter().zip(decisions) {
+                let is_everyones = matches!(decision, Decision::Everyone(_));
+                let is_holiday = !personal.contains(title) && *title != "Valentine's Day";
+                assert_eq!(is_everyones, is_holiday, "{title} among {titles:?} in `{publisher}`");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_holiday_feed_with_personal_events_is_not_trusted_with_unknown_titles() {
+    let observance = described("Halloween", "Observance");
+    check(&auto(), EVERYONE, &[(observance.clone(), "Observance"), (day("Matariki"), "everyone")]);
+    for (personal, whose, unknown) in
+        [("Ann", "Ann Lee", "unknown Yara"), ("Annie OOO", "unknown Annie", "NotEveryones")]
+    {
+        let cases = [
+            (observance.clone(), "Observance"),
+            (day("Christmas Day"), "everyone"),
+            (day(personal), whose),
+            (day("Yara"), unknown),
+        ];
+        check(&auto(), EVERYONE, &cases);
+    }
+}
+
+#[test]
+fn a_title_that_ends_with_day_is_not_enough_for_a_holiday() {
+    check(&auto(), EVERYONE, &[(day("Demo Day"), "NotEveryones"), (day("Release Day"), "NotEveryones")]);
+    check(&auto(), EVERYONE, &[(day("Demo Day"), "NotEveryones"), (day("Christmas Day"), "everyone")]);
+}
+
+#[test]
+fn a_list_of_bare_names_is_not_all_the_only_users_leave() {
+    let cases =
+        [(day("Ann"), "Ann Lee"), (day("Yara"), "unknown Yara"), (day("Zed Stone"), "unknown Zed Stone")];
+    check(&auto(), ANN, &cases);
 }
 
 #[test]
