@@ -43,7 +43,7 @@ pub fn hide_passwords(text: &str) -> String {
     shown
 }
 
-/// [`hide_passwords`] for a value by itself, whose spaces do not end it.
+/// [`hide_passwords`] for a single value, such as a URL, in which a space can be part of the password.
 pub fn hide_passwords_in_value(value: &str) -> String {
     let shown = hide_passwords(&format!("`{}`", hide_misplaced_password(value)));
     let shown = shown.strip_prefix('`').unwrap_or(&shown);

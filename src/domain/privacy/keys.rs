@@ -110,16 +110,20 @@ fn find_cut_keys(state: &State, text: &[u8]) -> Found {
             .take_while(|byte| byte.is_ascii_alphanumeric());
         (CUT_KEY_LEN_MIN..=word.count()).rev().find_map(|length| {
             let start = &text[end - length..end];
-            // `0` sorts before all other characters of a key.
-            let lowest: RoutingKey = format!("{start:0<KEY_LEN$}").parse().ok()?;
-            let routing_key = state.routing_keys.range(lowest..).next().map(|(key, _)| *key);
-            let heartbeat_key = state.heartbeat_keys.range(lowest..).next().map(|(key, _)| *key);
-            let key =
-                routing_key.into_iter().chain(heartbeat_key).find(|key| key.as_str().starts_with(start))?;
+            let key = key_starting_with(state, start)
+                .or_else(|| key_starting_with(state, &start.to_ascii_lowercase()))?;
             Some((end - length..end, key_owner(state, key)?))
         })
     };
     text.match_indices('…').filter_map(cut_key).collect()
+}
+
+fn key_starting_with(state: &State, start: &str) -> Option<RoutingKey> {
+    // `0` sorts before all other characters of a key.
+    let lowest: RoutingKey = format!("{start:0<KEY_LEN$}").parse().ok()?;
+    let routing_key = state.routing_keys.range(lowest..).next().map(|(key, _)| *key);
+    let heartbeat_key = state.heartbeat_keys.range(lowest..).next().map(|(key, _)| *key);
+    routing_key.into_iter().chain(heartbeat_key).find(|key| key.as_str().starts_with(start))
 }
 
 fn key_owner(state: &State, key: RoutingKey) -> Option<ObjectId> {
@@ -238,6 +242,7 @@ mod tests {
             ),
             (format!("%2F{key}é"), "%2F(hidden PINT001)é"),
             (key.as_str().to_uppercase(), "(hidden PINT001)"),
+            (key.as_str()[..31].to_uppercase() + "…", "(hidden PINT001)…"),
             (
                 format!("xx {}… {}…", &key.as_str()[..31], &beat.as_str()[..12]),
                 "xx (hidden PINT001)… (hidden PBEAT01)…",

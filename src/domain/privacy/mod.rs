@@ -27,7 +27,7 @@ pub enum PrivateData {
     Key,
     /// The address of a webhook or a device, which is often a credential.
     Credential,
-    /// A telephone number, or an e-mail address other than the user's main one.
+    /// A phone number, or an email address other than the user's main one.
     Contact,
     /// The titles in a calendar feed, which can say who is ill. Its owner is the user who gave its URL.
     CalendarDetails,
