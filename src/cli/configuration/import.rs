@@ -193,26 +193,28 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             };
             let database =
                 database.as_deref().map(grafana_oncall::Database::read).transpose().map_err(unreadable)?;
-            import(
-                session,
-                options.source(from, Some(ServerKind::GrafanaOncall), "GRAFANA_ONCALL_TOKEN")?,
-                options,
-                async |source, now, progress| {
-                    let source = source.clone().with_grafana_url(grafana_url.as_ref());
-                    Ok(grafana_oncall::translate(
-                        &grafana_oncall::fetch(&source, now, progress).await?,
-                        database.as_ref(),
-                        now,
-                    ))
-                },
-            )
+            let (target, mut auth_hint) =
+                options.source(from, Some(ServerKind::GrafanaOncall), "GRAFANA_ONCALL_TOKEN")?;
+            let is_service_account =
+                target.token.as_ref().is_some_and(|token| token.reveal().starts_with("glsa_"));
+            if is_service_account && grafana_url.is_none() {
+                auth_hint.push_str(", and name your Grafana with --grafana-url");
+            }
+            import(session, (target, auth_hint), options, async |source, now, progress| {
+                let source = source.clone().with_grafana_url(grafana_url.as_ref());
+                Ok(grafana_oncall::translate(
+                    &grafana_oncall::fetch(&source, now, progress).await?,
+                    database.as_ref(),
+                    now,
+                ))
+            })
             .await
         }
     }
 }
 
 impl Options {
-    /// With the place that its key is from.
+    /// The account to import, and what to check if it rejects the key.
     fn source(
         &self,
         url: Url,
@@ -231,13 +233,13 @@ impl Options {
             from: None,
             server,
         };
-        Ok((target, place.to_owned()))
+        Ok((target, format!("check the key in {place}, its permissions, and the URL in --from")))
     }
 }
 
 async fn import(
     session: &mut Session,
-    (from, key_place): (Target, String),
+    (from, auth_hint): (Target, String),
     options: Options,
     read: impl AsyncFnOnce(
         &Client,
@@ -253,8 +255,6 @@ async fn import(
         .and_then(|dirs| SavedResponses::open(&dirs.state.join("import"), &from, session.now()).ok())
         .map(Arc::new);
     let urls = from.display_urls();
-    let is_service_account = from.token.as_ref().is_some_and(|token| token.reveal().starts_with("glsa_"));
-    let more_to_check = if is_service_account { ", and name your Grafana with --grafana-url" } else { "" };
     let (mut source, mut began) = (
         session.client_with(
             from,
@@ -277,11 +277,9 @@ async fn import(
     drop(bar);
     let result = match account {
         Ok(account) => deliver(session, account, &options, began).await,
-        Err(pd_client::Error::Auth { message, .. }) => Err(CliError::auth(
-            format!("{urls} rejected the API key: {message}"),
-            format!("check the key in {key_place}, its permissions, and the URL in --from{more_to_check}"),
-        )
-        .into()),
+        Err(pd_client::Error::Auth { message, .. }) => {
+            Err(CliError::auth(format!("{urls} rejected the API key: {message}"), auth_hint).into())
+        }
         Err(error) => Err(error.into()),
     };
     let is_interrupted = result

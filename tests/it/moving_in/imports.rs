@@ -270,6 +270,7 @@ fn grafana_cloud_gets_the_url_of_the_grafana_that_issued_the_token() {
     let command =
         format!("echo glsa_x | pd import grafana-oncall --from {} --from-token-file -", engine.url());
     has(&ends(&rig, 4, &command), &["--grafana-url"]);
-    ends(&rig, 4, &format!("{command} --grafana-url https://acme.grafana.example"));
+    let error = ends(&rig, 4, &format!("{command} --grafana-url https://acme.grafana.example"));
+    assert!(!error.contains("--grafana-url"), "{error}");
     assert_eq!(engine.requests().last().unwrap().header("x-grafana-url"), "https://acme.grafana.example/");
 }
