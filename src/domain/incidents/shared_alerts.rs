@@ -36,16 +36,9 @@ impl State {
 
     /// Whether the key of integration `by` may read and ping this heartbeat.
     pub fn may_ping(&self, by: IntegrationId, heartbeat: &Heartbeat) -> bool {
-        let Some((service, scope)) = self.scope_of(by) else { return false };
-        let policy = self.services.get(&heartbeat.service).map(|other| other.escalation_policy);
-        heartbeat.service == service.id
-            || match scope {
-                KeyScope::All => true,
-                KeyScope::Team => {
-                    policy.is_some_and(|policy| self.have_same_team(service.escalation_policy, policy))
-                }
-                KeyScope::Own => false,
-            }
+        let is_own = self.scope_of(by).is_some_and(|(service, _)| service.id == heartbeat.service);
+        let service = self.services.get(&heartbeat.service);
+        is_own || service.is_some_and(|service| self.is_in_scope(by, service.escalation_policy))
     }
 
     /// Where an alert is after all merges, if the key of integration `by` may reach it.

@@ -44,14 +44,14 @@ pub(super) fn read(bytes: &[u8], builder: &mut Builder<'_>) -> Result<(), Proble
     let all = read_shift_events(&text, &home, builder.now).map_err(Problems::of_file)?;
     let (events, unwanted): (Vec<_>, Vec<_>) = all.into_iter().partition(|event| is_wanted(&event.title));
     if !unwanted.is_empty() {
-        builder.notes.insert(format!("ignored events that --match does not select: {}", unwanted.len()));
+        builder.skipped.insert(format!("ignored events that --match does not select: {}", unwanted.len()));
     }
     let (skipped, events): (Vec<_>, Vec<_>) =
         events.into_iter().partition(|event| event.skip_reason.is_some());
     if let Some((first, reason)) =
         skipped.first().and_then(|first| Some((first, first.skip_reason.as_ref()?)))
     {
-        builder.notes.insert(format!(
+        builder.skipped.insert(format!(
             "ignored events: {}, such as {}, which {reason}",
             skipped.len(),
             quote(&first.title)

@@ -261,7 +261,7 @@ fn read_remarks(
     if let Some(text) = remarks.not_understood.first().filter(|_| column.name == column.header) {
         if builder.options.zone.is_some() && !text.contains(char::is_numeric) {
             builder
-                .notes
+                .skipped
                 .insert(format!("ignored {} in the header, because --zone names the time zone", quote(text)));
         } else {
             let message = unused::explain_remark(column, text);

@@ -33,7 +33,7 @@ pub(super) fn read(table: &Table, builder: &mut Builder<'_>) -> Result<(), Probl
     unused::check_columns(table, &columns.unused, stated, builder);
     unused::check_headings(table, &captions, builder);
     unused::check_rows(table.titles.iter().chain(captions), stated, builder);
-    builder.notes.extend(unused::column_note(&columns.unused).into_iter().chain(table.sheet_note()));
+    builder.skipped.extend(unused::column_note(&columns.unused).into_iter().chain(table.sheet_note()));
     periods::check_clocks(&periods, &mut builder.problems);
     date_order::check_half_converted(&periods, table.is_workbook, &mut builder.problems);
 

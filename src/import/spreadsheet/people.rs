@@ -195,8 +195,6 @@ fn influence(
     columns: &Columns,
     assumes_code: bool,
 ) -> Option<(&'static str, Option<&'static str>)> {
-    let most =
-        |fits: &dyn Fn(&str) -> bool| values.iter().filter(|value| fits(value)).count() * 2 >= values.len();
     let is_named = |words: &[&str]| words.iter().any(|word| fold(&column.header).contains(word));
     let is_phone = |value: &str| {
         let is_number =
@@ -207,11 +205,11 @@ fn influence(
     let is_mixed = values.iter().any(|value| fold(value) != fold(values[0]));
     if has_word(&column.header, &OTHER_CONTACTS) {
         None
-    } else if columns.phone.is_none() && most(&is_phone) {
+    } else if columns.phone.is_none() && unused::most(values, is_phone) {
         Some(("phone numbers", Some("phone")))
     } else if columns.phone.is_some()
         && is_named(&["country", "prefix"])
-        && most(&|value| phones::country_code(value).is_ok())
+        && unused::most(values, |value| phones::country_code(value).is_ok())
     {
         Some(("country codes", Some("country_code")))
     } else if assumes_code && is_mixed && is_named(&["country"]) {
@@ -219,9 +217,9 @@ fn influence(
             "several countries, which need calling codes such as 44 instead of --country-code",
             Some("country_code"),
         ))
-    } else if columns.time_zone.is_none() && most(&is_zone) {
+    } else if columns.time_zone.is_none() && unused::most(values, is_zone) {
         Some(("time zones", Some("zone")))
-    } else if columns.role.is_none() && most(&|value| role(value).is_ok()) {
+    } else if columns.role.is_none() && unused::most(values, |value| role(value).is_ok()) {
         Some(("roles", Some("role")))
     } else if values.iter().any(|value| INACTIVE.contains(&fold(value).as_str()))
         || (is_mixed && has_word(&column.header, &STATUS_HEADERS))

@@ -136,6 +136,7 @@ pub fn read(bytes: &[u8], account: &Account, options: &Options, now: Timestamp) 
         directory: Directory::new(&account.users),
         problems: Problems::default(),
         notes: BTreeSet::new(),
+        skipped: BTreeSet::new(),
         keeps_labels: false,
         schedules: Vec::new(),
         covered: BTreeMap::new(),
@@ -174,6 +175,8 @@ pub(super) struct Builder<'a> {
     pub(super) directory: Directory<'a>,
     pub(super) problems: Problems,
     pub(super) notes: BTreeSet<String>,
+    /// Notes about the parts of the file that were skipped.
+    pub(super) skipped: BTreeSet<String>,
     /// Whether `--schedule` is only for shifts without a label, as with the columns `On call` and `Backup`.
     pub(super) keeps_labels: bool,
     schedules: Vec<ScheduleShifts>,
@@ -393,6 +396,7 @@ impl<'a> Builder<'a> {
                 self.unassigned
             ));
         }
+        self.notes.append(&mut self.skipped);
         self.problems.into_result(Rota {
             schedules: self.schedules,
             ended: self.ended,
@@ -411,7 +415,7 @@ impl<'a> Builder<'a> {
             _ => "no upcoming shift names a person; fill in the names".to_owned(),
         };
         // What was skipped is often the cause.
-        for note in self.notes.iter().filter(|note| note.starts_with("ignored")) {
+        for note in &self.skipped {
             message = format!("{message}; {note}");
         }
         message

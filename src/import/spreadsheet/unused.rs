@@ -138,8 +138,6 @@ fn influence(
     stated: Stated,
     builder: &Builder<'_>,
 ) -> Option<(&'static str, Option<&'static str>)> {
-    let most =
-        |fits: &dyn Fn(&str) -> bool| values.iter().filter(|value| fits(value)).count() * 2 >= values.len();
     let any = |fits: &dyn Fn(&str) -> bool| values.iter().any(|value| fits(value));
     let has_exact_times = stated.start_time && stated.end_time;
     // Ticket numbers and amounts can be read as times too.
@@ -156,21 +154,21 @@ fn influence(
     let is_mixed = values.iter().any(|value| fold(value) != fold(values[0]));
     if has_word(header, &TIMESTAMPS) {
         None
-    } else if (!stated.end && has_word(header, &LENGTHS) && !most(&|value| value.contains(['-', '–'])))
+    } else if (!stated.end && has_word(header, &LENGTHS) && !most(values, |value| value.contains(['-', '–'])))
         || has_word(header, &RECURRENCE)
     {
         Some(("how long shifts last or repeat, which only an End column and a row per shift can say", None))
-    } else if !has_exact_times && most(&is_time) {
+    } else if !has_exact_times && most(values, is_time) {
         Some(("times", Some("time")))
-    } else if !stated.end && most(&is_date) {
+    } else if !stated.end && most(values, is_date) {
         Some(("dates", Some("end")))
-    } else if !has_exact_times && (most(&is_shift) || has_word(header, &["shift"])) {
+    } else if !has_exact_times && (most(values, is_shift) || has_word(header, &["shift"])) {
         Some(("the names of shifts", Some("shift")))
-    } else if !stated.zone && most(&is_zone_name) {
+    } else if !stated.zone && most(values, is_zone_name) {
         Some(("time zones", Some("zone")))
-    } else if most(&|value| builder.directory.knows(value)) {
+    } else if most(values, |value| builder.directory.knows(value)) {
         Some(("people", None))
-    } else if is_mixed && most(&|value| builder.is_schedule_name(value)) {
+    } else if is_mixed && most(values, |value| builder.is_schedule_name(value)) {
         Some(("the names of schedules", Some("schedule")))
     } else if any(&|value| INACTIVE.contains(&fold(value).as_str())) || (is_mixed && has_word(header, &FLAGS))
     {
@@ -224,7 +222,17 @@ pub(super) fn explain_remark(column: &Column, remark: &str) -> String {
 }
 
 pub(super) fn how_to_ignore(column: &Column) -> String {
-    format!("ignore it with --column {}", shell_quote(&format!("{}=", column.header)))
+    format!("ignore it with {}", ignore_option(&column.header))
+}
+
+/// The option that skips the column with this header.
+pub(super) fn ignore_option(header: &str) -> String {
+    format!("--column {}", shell_quote(&format!("{header}=")))
+}
+
+/// Whether at least half of a column's values pass the check.
+pub(super) fn most(values: &[&str], fits: impl Fn(&str) -> bool) -> bool {
+    values.iter().filter(|value| fits(value)).count() * 2 >= values.len()
 }
 
 /// A heading above a repeated header starts another month, or another team's table.
@@ -278,7 +286,7 @@ pub(super) fn check_rows<'r>(rows: impl Iterator<Item = &'r Row>, stated: Stated
             builder.problems.add(place, message);
         }
     }
-    builder.notes.extend(row_note(&rows));
+    builder.skipped.extend(row_note(&rows));
 }
 
 pub(super) fn row_note(rows: &[&Row]) -> Option<String> {

@@ -1,13 +1,12 @@
 //! Puts the start and the end of a row together from its cells, before the other rows are considered.
 
-use pd_base::encoding::shell_quote;
-
 use super::cell::{Reading, WrittenTime, readings};
 use super::dates::{DateOrder, WrittenDate};
 use super::header::Field;
 use super::problems::{Place, quote};
 use super::table::Row;
 use super::times::Notation;
+use super::unused::ignore_option;
 
 /// A column with dates or times.
 #[derive(Clone, Debug)]
@@ -127,8 +126,7 @@ impl TimeColumn<'_> {
             found.retain(|reading| reading.end.is_some() == has_ranges);
         }
         let text = quote(text);
-        let ignore =
-            || format!("ignore the column with --column {}", shell_quote(&format!("{}=", self.header)));
+        let ignore = || format!("ignore the column with {}", ignore_option(self.header));
         let message = match (&found[..], self.field) {
             ([reading], _) => return Ok(*reading),
             ([], Field::Hours | Field::Time) => {
