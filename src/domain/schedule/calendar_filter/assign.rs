@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::{is_observance, is_out_of_office};
-use super::holidays::{FeedKind, FeedSigns, is_unmistakable_holiday, may_name_person, resembles_holiday};
+use super::holidays::{
+    FeedKind, FeedSigns, has_unexplained_words, is_unmistakable_holiday, resembles_holiday,
+};
 use super::title::{self, Title, Word};
 use super::{
     CalendarEvent, Decision, Decisions, Directory, IgnoreReason, PeopleMode, TimeOffKind, vocabulary,
@@ -35,6 +37,8 @@ struct Name<'a> {
     /// The users that it could refer to.
     users: Vec<UserId>,
     starts_title: bool,
+    /// Whether it shares its segment with other words, as `rental` does in `Vacation rental`.
+    is_in_phrase: bool,
 }
 
 impl Name<'_> {
@@ -170,7 +174,7 @@ impl Assigner<'_> {
         if kind == TimeOffKind::PublicHoliday {
             let is_confirmed = classified.is_included || feed.kind == FeedKind::Holidays;
             return !classified.title.has(vocabulary::IN_LIEU)
-                && (is_confirmed || !may_name_person(classified.title));
+                && (is_confirmed || !has_unexplained_words(classified.title));
         }
         if !classified.is_leave()
             && !feed.is_personal
@@ -235,9 +239,38 @@ impl Assigner<'_> {
         names_people: bool,
     ) -> Result<Vec<UserId>, IgnoreReason> {
         let names = self.names(classified);
+        let users = self.named_users(classified, &names)?;
+        if !users.is_empty() {
+            return Ok(users);
+        }
+        let stranger = names.iter().find(|name| self.is_stranger(classified, name, names_people));
+        if let Some(stranger) = stranger {
+            // `Annie` is the attendee ann@example.org, but a manager is also invited to Carl's leave.
+            let attendee =
+                sole_attendee(classified.event).filter(|email| resembles_address(stranger.words, email));
+            let attendee = attendee.and_then(|email| self.directory.with_email(email));
+            let attendee = attendee.filter(|_| !self.is_personal);
+            let unknown = || IgnoreReason::UnknownName(title::as_typed(stranger.words));
+            return attendee.map(|user| vec![user]).ok_or_else(unknown);
+        }
+        if !classified.is_included {
+            self.check_remarks(classified, &names)?;
+        }
+        self.unnamed_user(classified, names_people).map(|user| vec![user])
+    }
+
+    /// The users that the title names.
+    fn named_users(
+        &self,
+        classified: &ClassifiedEvent<'_>,
+        names: &[Name<'_>],
+    ) -> Result<Vec<UserId>, IgnoreReason> {
         let participants = self.participants(classified);
         let mut users = Vec::new();
-        for name in &names {
+        for name in names {
+            if let Some(namesake) = self.organizing_namesake(classified, name) {
+                return Err(IgnoreReason::UnknownName(namesake.to_owned()));
+            }
             let taking_part: Vec<_> = name.users.iter().filter(|user| participants.contains(user)).collect();
             match (&name.users[..], &taking_part[..]) {
                 ([], _) => {}
@@ -247,40 +280,82 @@ impl Assigner<'_> {
                 }
             }
         }
-        if !users.is_empty() {
-            return Ok(users);
-        }
-        let event = classified.event;
-        let stranger = names.iter().find(|name| self.is_stranger(classified, name, names_people));
-        if let Some(stranger) = stranger {
-            // `Annie` is the attendee ann@example.org, but a manager is also invited to Carl's leave.
-            let attendee = sole_attendee(event).filter(|email| resembles_address(stranger.words, email));
-            let attendee = attendee.and_then(|email| self.directory.with_email(email));
-            let attendee = attendee.filter(|_| !self.is_personal);
-            let unknown = || IgnoreReason::UnknownName(title::as_typed(stranger.words));
-            return attendee.map(|user| vec![user]).ok_or_else(unknown);
-        }
-        // An out-of-office status belongs to the calendar's owner, whoever sent the invitation.
-        if let Some(owner) = self.owner().filter(|_| is_out_of_office(event) && !names_people) {
-            return Ok(vec![owner]);
-        }
-        // An HR tool invites the person on leave, but a colleague invites whoever should know.
-        let colleague = event.organizer.as_ref().filter(|organizer| {
+        Ok(users)
+    }
+
+    /// `Ann OOO` from ann.kowalski@example.org is not about the user Ann Lee.
+    fn organizing_namesake<'e>(&self, classified: &ClassifiedEvent<'e>, name: &Name<'_>) -> Option<&'e str> {
+        let [first_name] = name.words else { return None };
+        let organizer = self.organizing_stranger(classified)?;
+        let mailbox = mailbox_words(organizer);
+        let is_namesake = !name.users.is_empty()
+            && mailbox.iter().any(|word| word == first_name.as_ref())
+            && self.directory.named(&mailbox).is_empty();
+        is_namesake.then_some(organizer)
+    }
+
+    /// The address of the organizer, if it is a person who is not a user.
+    fn organizing_stranger<'e>(&self, classified: &ClassifiedEvent<'e>) -> Option<&'e str> {
+        classified.event.organizer.as_deref().filter(|organizer| {
             self.directory.with_email(organizer).is_none()
                 && !vocabulary::contains(&title::words(organizer), vocabulary::SHARED_MAILBOXES)
-        });
-        if let Some(colleague) = colleague.filter(|_| classified.is_leave() && !participants.is_empty()) {
-            return Err(IgnoreReason::UnknownName(colleague.clone()));
+        })
+    }
+
+    /// Rejects an event whose other words may change what its label means, as in `Office closed due to snow`,
+    /// `PTO blackout` and `Vacation rental`.
+    fn check_remarks(
+        &self,
+        classified: &ClassifiedEvent<'_>,
+        remarks: &[Name<'_>],
+    ) -> Result<(), IgnoreReason> {
+        let event = classified.event;
+        let has_invited_user =
+            sole_attendee(event).is_some_and(|email| self.directory.with_email(email).is_some());
+        if remarks.is_empty() || is_out_of_office(event) {
+            return Ok(());
         }
-        match (&participants[..], sole_attendee(event), self.owner()) {
-            ([user], ..) => Ok(vec![*user]),
+        if classified.kind == Ok(TimeOffKind::PublicHoliday) {
+            return Err(IgnoreReason::NotEveryones);
+        }
+        // In one person's calendar, `Sick - flu` is theirs. In a shared one, `PTO (sam)` need not be its organizer's.
+        let is_doubtful = self.owner().is_none() || remarks.iter().any(|remark| remark.is_in_phrase);
+        if classified.is_leave() && is_doubtful && !has_invited_user {
+            return Err(IgnoreReason::NotMarked);
+        }
+        Ok(())
+    }
+
+    /// Whose time off an event is if its title names nobody.
+    fn unnamed_user(
+        &self,
+        classified: &ClassifiedEvent<'_>,
+        names_people: bool,
+    ) -> Result<UserId, IgnoreReason> {
+        let event = classified.event;
+        // An HR tool invites the person on leave, but a colleague invites whoever should know.
+        if let Some(colleague) = self.organizing_stranger(classified).filter(|_| classified.is_leave()) {
+            return Err(IgnoreReason::UnknownName(colleague.to_owned()));
+        }
+        // An out-of-office status belongs to the calendar's owner, unless it came with an invitation to someone's leave.
+        let is_invitation_to_leave = classified.is_leave() && event.organizer.is_some();
+        let is_own_status = is_out_of_office(event) && !names_people && !is_invitation_to_leave;
+        if let Some(owner) = self.owner().filter(|_| is_own_status) {
+            return Ok(owner);
+        }
+        let stranger = sole_attendee(event).filter(|email| self.directory.with_email(email).is_none());
+        let participants = self.participants(classified);
+        match (&participants[..], stranger, self.owner()) {
+            // A manager may have entered the attendee's leave.
+            ([_], Some(email), None) => Err(IgnoreReason::UnknownName(email.to_owned())),
+            ([user], ..) => Ok(*user),
             ([_, _, ..], ..) => Err(IgnoreReason::AmbiguousName(String::new(), participants)),
             ([], Some(email), _) if names_people => Err(IgnoreReason::UnknownName(email.to_owned())),
-            // A colleague who is not a user has announced their leave to the team.
+            // Leave that is announced from a shared mailbox could be anyone's.
             ([], _, Some(_)) if classified.is_announcement() => {
                 Err(IgnoreReason::UnknownName(event.organizer.clone().unwrap_or_default()))
             }
-            ([], _, Some(owner)) => Ok(vec![owner]),
+            ([], _, Some(owner)) => Ok(owner),
             ([], _, None) => Err(IgnoreReason::NoName),
         }
     }
@@ -289,9 +364,12 @@ impl Assigner<'_> {
     fn is_stranger(&self, classified: &ClassifiedEvent<'_>, name: &Name<'_>, names_people: bool) -> bool {
         let is_full_name = title::is_full_name(name.words);
         if is_out_of_office(classified.event) && self.owner().is_some() {
+            // An invitation such as `Sam OOO` keeps its sender's status in everyone's calendar.
+            if name.starts_title && classified.is_leave() && title::is_capitalized(&name.words[0]) {
+                return true;
+            }
             // Among someone's appointments, `Lake District` is where they are. In a team's leave calendar, it is a name.
-            let is_announcement = name.starts_title && classified.is_leave();
-            return is_full_name && names_people && (is_announcement || !self.has_appointments);
+            return is_full_name && names_people && !self.has_appointments;
         }
         if self.owner().is_some() || !self.participants(classified).is_empty() {
             let is_generated = classified.title.is_from_hr_tool();
@@ -302,7 +380,7 @@ impl Assigner<'_> {
                 || (name.starts_title && (classified.is_leave() || is_set_apart || names_people))
                 || (names_people && (is_full_name || is_generated));
         }
-        true
+        classified.kind != Ok(TimeOffKind::PublicHoliday) || title::is_capitalized(&name.words[0])
     }
 
     fn listed(&self, users: Vec<UserId>) -> Result<Vec<UserId>, IgnoreReason> {
@@ -332,14 +410,19 @@ impl Assigner<'_> {
                 _ => vec![segment],
             };
             // In `Ann OOO, Bob` only Ann is off, unlike in `Ann and Bob OOO`.
-            if !vocabulary::contains(segment, vocabulary::CONJUNCTIONS) || stand_in.is_some() {
+            let has_conjunction = vocabulary::contains(segment, vocabulary::CONJUNCTIONS);
+            if !has_conjunction || stand_in.is_some() {
                 parts.truncate(1);
             }
-            let parts = parts.into_iter().flat_map(|words| self.split_list(words));
+            let parts = parts.into_iter().flat_map(|words| {
+                // An HR tool has an event for each person.
+                if title.is_from_hr_tool() { vec![words] } else { self.split_list(words, has_conjunction) }
+            });
             let names = parts.filter(|words| !words.is_empty()).map(|words| Name {
                 words,
                 users: self.directory.named(words),
                 starts_title: index == 0 && std::ptr::eq(words.as_ptr(), segment.as_ptr()),
+                is_in_phrase: words.len() < segment.len(),
             });
             let names: Vec<Name<'e>> = names.collect();
             // In `Sick leave: Zed (Ann Lee)`, the name that stands alone is the absent person's.
@@ -360,11 +443,16 @@ impl Assigner<'_> {
         fallback
     }
 
-    /// `Ann, Bob` is two users, but `Lee, Ann` is one.
-    fn split_list<'w>(&self, words: &'w [Word]) -> Vec<&'w [Word]> {
+    /// `Ann, Bob` is two users, but `Lee, Ann` is one, and `Martin, Sam` may be someone else than the user Martin.
+    fn split_list<'w>(&self, words: &'w [Word], has_conjunction: bool) -> Vec<&'w [Word]> {
         let items: Vec<&[Word]> = words.chunk_by(|_, next| !next.follows_comma).collect();
         let is_user = |name: &[Word]| !self.directory.named(name).is_empty();
-        if !is_user(words) && items.first().is_some_and(|first| is_user(first)) { items } else { vec![words] }
+        let is_list = match items[..] {
+            [first, second] => is_user(first) && (is_user(second) || has_conjunction),
+            [first, ..] => is_user(first),
+            [] => false,
+        };
+        if is_list && !is_user(words) { items } else { vec![words] }
     }
 
     /// The users who may be the absent one, going by email addresses. Someone who announces their leave invites the whole
@@ -399,9 +487,13 @@ fn has_name_column(events: &[ClassifiedEvent<'_>]) -> bool {
 
 /// Whether the first word of a name starts like a word before the `@`.
 fn resembles_address(name: &[Word], email: &str) -> bool {
-    let mailbox = title::words(email.split('@').next().unwrap_or_default());
+    let mailbox = mailbox_words(email);
     let start = |word: &str| word.chars().take(3).collect::<String>();
     name.first().is_some_and(|first| mailbox.iter().any(|word| start(word) == start(first.as_ref())))
+}
+
+fn mailbox_words(email: &str) -> Vec<String> {
+    title::words(email.split('@').next().unwrap_or_default())
 }
 
 fn sole_attendee(event: &CalendarEvent) -> Option<&str> {

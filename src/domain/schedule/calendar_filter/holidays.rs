@@ -42,7 +42,7 @@ const LEAVE_PUBLISHERS: Phrases =
 /// Countries and regions with many offices. Cities are found among the time zones.
 #[rustfmt::skip]
 const PLACES: Phrases = &[
-    "only", "us", "usa", "uk", "nz", "emea", "apac", "latam", "united states", "united kingdom", "england", "scotland", "wales",
+    "only", "us", "usa", "uk", "emea", "apac", "latam", "united states", "united kingdom", "england", "scotland", "wales",
     "ireland", "germany", "bavaria", "bayern", "austria", "switzerland", "france", "spain", "portugal", "italy", "netherlands",
     "belgium", "poland", "romania", "ukraine", "sweden", "norway", "denmark", "finland", "israel", "india", "china", "japan",
     "korea", "philippines", "australia", "new zealand", "canada", "mexico", "brazil", "argentina", "new york", "san francisco",
@@ -70,17 +70,16 @@ pub(super) fn names_regions(title: &Title) -> bool {
         && (vocabulary::contains(last, &["office", "only"]) || (last.len() > 1 && last.iter().all(is_code)))
 }
 
-/// Whether a public holiday's title has words that could be a person, as `Carl Jones (Bank Holiday)` does.
-pub(super) fn may_name_person(title: &Title) -> bool {
-    let is_name = |words: &&[Word]| {
-        is_capitalized(&words[0]) && !is_holiday_name(words) && !vocabulary::contains(words, SEASONS)
-    };
+/// Whether a public holiday's title has words that could be a person or a reason, as `Carl Jones (Bank Holiday)` and
+/// `Office closed for renovation` do.
+pub(super) fn has_unexplained_words(title: &Title) -> bool {
+    let is_explained = |words: &[Word]| is_holiday_name(words) || vocabulary::contains(words, SEASONS);
     let mut others = title
         .segments
         .iter()
         .filter(|segment| !is_named_day(segment))
         .flat_map(|segment| possible_names(segment));
-    title.has(vocabulary::PUBLIC_HOLIDAY) && others.any(|words| is_name(&words))
+    title.has(vocabulary::PUBLIC_HOLIDAY) && !others.all(is_explained)
 }
 
 /// How sure it is that the unlabeled events of a feed are holidays for everyone.
@@ -109,9 +108,8 @@ impl FeedKind {
         let is_about = |phrases| vocabulary::contains(&publisher, phrases);
         let resembling = titles.iter().filter(|title| resembles_holiday(title)).count();
         let is_mostly_holidays = resembling * 2 > titles.len();
-        // `US Holidays` lists public holidays, but `Holidays` alone may be where a British team enters its leave.
-        let says_public_holidays = is_about(HOLIDAY_PUBLISHERS)
-            || (is_about(vocabulary::HOLIDAY) && is_about(PLACES) && is_mostly_holidays);
+        // `Holidays` may be where a British team enters its leave, and `US Holidays` may have days on which people work.
+        let says_public_holidays = is_about(HOLIDAY_PUBLISHERS);
         let says_leave = is_about(LEAVE_PUBLISHERS) || is_about(vocabulary::LEAVE);
         if (signs.has_marked_observances || says_public_holidays) && !says_leave && !signs.has_personal_leave
         {

@@ -273,7 +273,7 @@ fn a_holiday_is_everyones_only_if_its_title_or_its_feed_shows_it() {
         decisions.iter().filter(|decision| matches!(decision, Decision::Everyone(_))).count()
     };
     assert_eq!(everyones("Holidays in New Zealand", &titles), 4);
-    assert_eq!(everyones("NZ holidays", &titles), 4);
+    assert_eq!(everyones("NZ holidays", &titles), 3);
     assert_eq!(everyones("Team holidays", &titles), 3);
     assert_eq!(everyones("Company holidays", &titles), 3);
     assert_eq!(everyones("", &titles), 3);
@@ -377,6 +377,53 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
         check(&auto(), ANN, &[(event, expected)]);
     }
     check(&auto(), EVERYONE, &[(day("Ann Lee - Vacation"), "Ann Lee"), (day("Christmas Day"), "everyone")]);
+}
+
+#[test]
+fn an_invitation_to_someone_elses_leave_leaves_the_owner_on_call() {
+    for (event, expected) in [
+        (day("Zed OOO"), "unknown Zed"),
+        (invited("Zed Stone - Vacation", "zed", &[]), "unknown Zed Stone"),
+        (invited("Vacation", "zed", &[]), "unknown zed@example.org"),
+        (invited("Vacation", "bob", &[]), "unlisted Bob O'Brien"),
+        (invited("Vacation", "ann", &["zed"]), "Ann Lee"),
+        (invited("Customer visit", "zed", &["ann", "bob"]), "Ann Lee"),
+        (day("OOO dentist"), "Ann Lee"),
+    ] {
+        check(&auto(), ANN, &[(shown(ShowAs::OutOfOffice, event), expected)]);
+    }
+}
+
+#[test]
+fn an_event_that_only_mentions_leave_or_a_closure_is_not_time_off() {
+    for title in ["Vacation requests due", "PTO blackout", "Urlaub buchen", "Leave for airport"] {
+        check(&auto(), EVERYONE, &[(invited(title, "ann", &[]), "NotMarked")]);
+        check(&auto(), ANN, &[(day(title), "NotMarked")]);
+    }
+    for title in ["Office closed due to snow", "Office closed for renovation", "Office closed - power outage"]
+    {
+        check(&auto(), ANN, &[(day(title), "NotEveryones")]);
+        check(&auto(), EVERYONE, &[(day(title), "NotEveryones")]);
+    }
+    check(&auto(), EVERYONE, &[(day("Office closed for Christmas"), "everyone")]);
+    check(&auto(), ANN, &[(day("Sick - flu"), "Ann Lee"), (day("Off work today"), "Ann Lee")]);
+    let included = CalendarFilter { include: vec!["dentist".to_owned()], ..auto() };
+    check(&included, ANN, &[(day("OOO dentist"), "Ann Lee")]);
+}
+
+#[test]
+fn leave_is_not_given_to_its_organizer_or_a_namesake_in_doubt() {
+    for (event, expected) in [
+        (invited("PTO (zed)", "ann", &[]), "NotMarked"),
+        (invited("Parental leave", "ann", &["zed"]), "unknown zed@example.org"),
+        (invited("Ann OOO", "ann.kowalski", &[]), "unknown ann.kowalski@example.org"),
+        (invited("Ann OOO", "ann.lee", &[]), "Ann Lee"),
+        (invited("Ann OOO", "zed", &[]), "Ann Lee"),
+        (day("May, Zed OOO"), "unknown May Zed"),
+        (day("May, Bob (Vacation - 1 day)"), "unknown May Bob"),
+    ] {
+        check(&auto(), EVERYONE, &[(event, expected)]);
+    }
 }
 
 #[test]

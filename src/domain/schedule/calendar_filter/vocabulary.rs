@@ -68,6 +68,8 @@ pub(super) const COVERING: Phrases = &["cover", "covering", "vertretung fur"];
 pub(super) const OBSERVANCES: Phrases = &[
     "groundhog day", "tax day", "daylight saving", "valentine", "valentines", "halloween", "mother day", "mothers day",
     "father day", "fathers day", "april fool", "april fools", "earth day", "flag day", "black friday", "cyber monday", "pay day",
+    "ash wednesday", "palm sunday", "mardi gras", "cinco de mayo", "kwanzaa", "grandparents day", "patriot day", "arbor day",
+    "valentinstag", "aschermittwoch", "muttertag", "advent", "nikolaus", "sommerzeit", "winterzeit",
 ];
 /// In the name of a feed, these show that its events are shifts.
 pub(super) const ROTA: Phrases =
@@ -88,7 +90,7 @@ pub(super) const OFFICIAL_CELEBRATION: Phrases = &[
 pub(super) const FILLER: Phrases = &[
     "is", "on", "for", "of", "the", "my", "all", "half", "first", "last", "day", "days", "hour", "hours", "week", "am",
     "pm", "morning", "afternoon", "paid", "unpaid", "personal", "family", "summer", "winter", "christmas", "easter",
-    "approved", "bezahlter", "unbezahlter",
+    "today", "time", "work", "approved", "genehmigt", "bezahlter", "unbezahlter",
 ];
 
 /// Words in the email address of a tool or a department.
