@@ -304,8 +304,11 @@ fn people_columns(
         people.insert(0, PersonColumn { cells, slot, schedule: None });
     }
     if people.is_empty() && problems.is_empty() {
-        let message = "no column names a user; add the users with `pd import people`, or map a column with --column \
-                       HEADER=name";
+        let message = if header.has(Field::Schedule) {
+            "a file with a schedule column needs one column of people; map it with --column HEADER=name"
+        } else {
+            "no column names a user; add the users with `pd import people`, or map a column with --column HEADER=name"
+        };
         problems.add(header.row.place(0), message);
     }
     if people.iter().any(|people| people.schedule.is_none()) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use pd_base::address;
 
 use super::header::{Column, Field, Header, PEOPLE};
-use super::phones::{self, CountryCode};
+use super::phones::{self, AssumedCodeZone, CountryCode};
 use super::problems::{Problems, quote};
 use super::table::{Row, Table};
 use super::team_names::TeamNames;
@@ -117,10 +117,14 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
     // The first row of each address, and its index in `people`.
     let mut seen: BTreeMap<String, (usize, usize)> = BTreeMap::new();
     let mut teams = TeamNames::default();
+    let mut assumed_code_zone = AssumedCodeZone::default();
     for row in rows {
         let Some(person) = columns.read(row, options, &mut problems) else { continue };
         for Membership { team, .. } in &person.teams {
             teams.add(team, row.place(columns.team.unwrap_or_default()));
+        }
+        if let Some((code, zone)) = columns.assumed_code(row, options).zip(person.time_zone.as_deref()) {
+            problems.check(row.place(columns.phone.unwrap_or_default()), assumed_code_zone.check(code, zone));
         }
         let (first_row, index) = *seen.entry(fold(&person.email)).or_insert((row.number, people.len()));
         match people.get_mut(index) {
@@ -154,8 +158,17 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<People, Problems> {
     }
     let titles: Vec<&Row> = table.titles.iter().collect();
     let notes = [unused::column_note(&ignored), unused::row_note(&titles), table.sheet_note()];
-    let notes = notes.into_iter().chain([assumed_code]).flatten().collect();
+    let notes = notes.into_iter().chain([assumed_code, shared_phone_note(&people)]).flatten().collect();
     problems.into_result(People { people, notes })
+}
+
+/// A team may share an on-call phone, but more often a row was copied.
+fn shared_phone_note(people: &[Person]) -> Option<String> {
+    let mut owners: BTreeMap<&str, &str> = BTreeMap::new();
+    people.iter().find_map(|person| {
+        let first = owners.insert(person.phone.as_deref()?, &person.email)?;
+        Some(format!("{} and {} have the same phone number", quote(first), quote(&person.email)))
+    })
 }
 
 /// Corrects the headers that have several meanings, going by the values below them.
@@ -337,11 +350,17 @@ impl Columns {
         }
     }
 
+    /// `--country-code`, if the row's phone number needs it.
+    fn assumed_code(&self, row: &Row, options: &Options) -> Option<u16> {
+        let has_own_code = self.code_in_header.is_some()
+            || self.country_code.is_some_and(|column| !row.cell(column).is_empty());
+        let is_national = self.phone.is_some_and(|column| phones::is_national(row.cell(column)));
+        options.country_code.filter(|_| is_national && !has_own_code)
+    }
+
     fn assumed_code_note(&self, rows: &[Row], options: &Options) -> Option<String> {
-        let (code, phone) = options.country_code.zip(self.phone).filter(|_| self.code_in_header.is_none())?;
-        let has_own_code = |row: &Row| self.country_code.is_some_and(|column| !row.cell(column).is_empty());
-        let count =
-            rows.iter().filter(|row| phones::is_national(row.cell(phone)) && !has_own_code(row)).count();
+        let code = options.country_code?;
+        let count = rows.iter().filter(|row| self.assumed_code(row, options).is_some()).count();
         (count > 0).then(|| format!("phone numbers that were assumed to have country code +{code}: {count}"))
     }
 }

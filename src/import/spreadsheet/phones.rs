@@ -13,6 +13,27 @@ pub(super) enum CountryCode {
     Assumed(u16),
 }
 
+/// The calling codes of countries that span several time zones.
+const CODES_WITH_SEVERAL_ZONES: [u16; 6] = [1, 7, 52, 55, 61, 62];
+
+/// The time zone of the first person whose number needed `--country-code`. One code cannot fit two countries.
+#[derive(Debug, Default)]
+pub(super) struct AssumedCodeZone(Option<String>);
+
+impl AssumedCodeZone {
+    pub(super) fn check(&mut self, code: u16, zone: &str) -> Result<(), String> {
+        let first = self.0.get_or_insert_with(|| zone.to_owned());
+        let is_same_continent = first.split('/').next() == zone.split('/').next();
+        if first == zone || (is_same_continent && CODES_WITH_SEVERAL_ZONES.contains(&code)) {
+            return Ok(());
+        }
+        Err(format!(
+            "--country-code {code} may not fit people in both {first} and {zone}; enter the number with + and its country \
+             code, or add a Country code column"
+        ))
+    }
+}
+
 /// Parses `44`, `+44` or `0044`.
 pub(super) fn country_code(cell: &str) -> Result<u16, String> {
     let code = cell.trim_start_matches('+').trim().parse().ok().filter(|code| (1..=999).contains(code));

@@ -58,6 +58,13 @@ const NOT_ON_CALL: [&str; 21] = [
     "by",
     "vertretung",
 ];
+/// In a note, these say that someone else has the shift, or that it starts or ends at another time.
+#[rustfmt::skip]
+const SWAPS: [&str; 14] = [
+    "swap", "swaps", "swapped", "swapping", "cover", "covers", "covered", "covering", "instead", "replaces", "takes", "tausch",
+    "getauscht", "vertretung",
+];
+const HANDOFFS: [&str; 8] = ["handover", "handoff", "from", "until", "starts", "ends", "ab", "bis"];
 /// Headers of columns whose capitalized values are not people.
 const NOT_PEOPLE: [&str; 15] = [
     "manager",
@@ -112,6 +119,9 @@ pub(super) fn doubt_about_people(column: &Column) -> Option<String> {
 
 /// Checks the columns of a rota that are not read.
 pub(super) fn check_columns(table: &Table, unused: &[Column], stated: Stated, builder: &mut Builder<'_>) {
+    for column in unused.iter().filter(|column| matches!(column.field, None | Some(Field::Notes))) {
+        check_notes(table, column, builder);
+    }
     for column in unused
         .iter()
         .filter(|column| !matches!(column.field, Some(Field::Notes | Field::Phone | Field::Week)))
@@ -129,6 +139,26 @@ pub(super) fn check_columns(table: &Table, unused: &[Column], stated: Stated, bu
                 .add(table.header.row.place(column.index), explain_influence(column, content, field));
         }
     }
+}
+
+/// A single note such as `swapped with Bob` or `handover at 14:00` changes its row.
+fn check_notes(table: &Table, column: &Column, builder: &mut Builder<'_>) {
+    let changes_shift = |note: &str| {
+        let names_user =
+            || note.split(|c: char| !c.is_alphanumeric()).any(|word| builder.directory.knows(word));
+        (has_word(note, &SWAPS) && names_user()) || (has_word(note, &HANDOFFS) && mentions_time(note))
+    };
+    let Some(row) = table.rows.iter().find(|row| changes_shift(row.cell(column.index))) else { return };
+    let alternative = if column.header.is_empty() {
+        "remove the note".to_owned()
+    } else {
+        format!("ignore the column with {}", ignore_option(&column.header))
+    };
+    let message = format!(
+        "the note {} may change the shift, but is not read; make sure that the rows reflect such notes, then {alternative}",
+        quote(row.cell(column.index))
+    );
+    builder.problems.add(row.place(column.index), message);
 }
 
 /// What a column seems to hold, if that affects who is on call when, and the name under which it could be read.

@@ -341,3 +341,20 @@ fn weekends_are_not_business_hours() {
         ),
     ]);
 }
+
+#[test]
+fn a_note_that_changes_its_shift_is_not_ignored() {
+    let file = |note| format!("Week,Name,Notes\n2027-01-04,Ann,{note}");
+    let shift = "ops 27-01-04 00:00 27-01-11 00:00 ann";
+    check(&[
+        (
+            &file("swapped with Jörg"),
+            "",
+            "row 2, column C: the note `swapped with Jörg` may change the shift",
+        ),
+        (&file("handover at 14:00"), "", "ignore the column with --column 'Notes='"),
+        (&file("swapped with Jörg"), "--column Notes=", shift),
+        (&file("Jörg's birthday"), "", shift),
+        (&file("release at 14:00"), "", shift),
+    ]);
+}

@@ -67,6 +67,27 @@ fn one_country_code_is_not_assumed_for_several_countries() {
 }
 
 #[test]
+fn one_country_code_is_not_assumed_for_several_time_zones() {
+    let read_with = |code, rows: &str| {
+        let options = Options { country_code: Some(code), ..Options::default() };
+        read(format!("Email,Phone,Time zone\n{rows}").as_bytes(), &options)
+    };
+    let rows = "ann@example.org,07700 900123,Europe/London\nbob@example.org,0171 2345678,Europe/Berlin";
+    let problems = read_with(44, rows).unwrap_err().lines();
+    assert!(problems[0].starts_with("row 3, column B: --country-code 44 may not fit"), "{problems:?}");
+    assert!(read_with(44, &rows.replace("0171", "+49 171")).is_ok());
+    let rows = "ann@example.org,212-555-0100,America/New_York\nbob@example.org,312-555-0100,America/Chicago";
+    assert!(read_with(1, rows).is_ok());
+}
+
+#[test]
+fn a_repeated_phone_number_is_pointed_out() {
+    let file = "Email,Phone\nann@example.org,+447700900123\nbob@example.org,+44 7700 900123";
+    let notes = read(file.as_bytes(), &Options::default()).unwrap().notes;
+    assert_eq!(notes, ["`ann@example.org` and `bob@example.org` have the same phone number"]);
+}
+
+#[test]
 fn every_invalid_cell_is_reported() {
     let file = "Email,Name,Role\nann@example.org,Ann,\nANN@example.org,Anna,\n,Bob,SRE\ncleo,#REF!,";
     let lines = read(file.as_bytes(), &Options::default()).unwrap_err().lines();
