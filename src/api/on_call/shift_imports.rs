@@ -1,6 +1,7 @@
 //! `/shift_imports`: an addition of `pd`. Sets the shifts of several schedules with one command.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use pd_base::address;
 use pd_base::zone::Zone;
@@ -23,6 +24,9 @@ use crate::rest::error::{Error, Reply};
 use crate::rest::fields::id_of;
 use crate::rest::ranges::parse_time;
 use crate::routes::Routes;
+
+/// Overrides that are further from an import are not part of the same rota.
+const NEIGHBOR_DISTANCE_MAX: Duration = Duration::from_hours(90 * 24);
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::IMPORT_SHIFTS, import)
@@ -49,13 +53,38 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         let old_shifts = old.map(|old| cx.state.resolve_schedule(old).shifts(range)).unwrap_or_default();
         let moved = moves(&old_shifts, &after.resolve_schedule(new).shifts(range), range);
         result.effect.moves.extend(shift_changes(&cx.state, &after, new, &moved));
-        result.effect.warnings.extend(cx.conflict_warnings(&after, new, &[range])?);
+        result.effect.warnings.extend(cx.conflict_warnings(
+            &after,
+            new,
+            &[extend_to_neighbors(new, range, future)],
+        )?);
+        if after.policies.referrers(new.id).next().is_none() {
+            result.effect.warnings.push(format!(
+                "no escalation policy uses the schedule {}, so it pages nobody; add it to a policy, or import into \
+                 another schedule",
+                new.name
+            ));
+        }
     }
     if !cx.query.flag("dry_run")? {
         cx.submit(operation, None).await?;
         result.effect.applied = true;
     }
     Ok(One(result))
+}
+
+/// Extends the range to the overrides before and after it, so that a gap between two imported files is reported too.
+fn extend_to_neighbors(schedule: &Schedule, range: Span, future: Span) -> Span {
+    let nearby =
+        Span { start: range.start.minus(NEIGHBOR_DISTANCE_MAX), end: range.end.plus(NEIGHBOR_DISTANCE_MAX) };
+    let nearby = nearby.intersection(future);
+    let spans = || schedule.overrides.iter().filter_map(|entry| clip(entry.span(), nearby));
+    let previous_end = spans().filter(|span| span.start < range.start).map(|span| span.end).max();
+    let next_start = spans().filter(|span| span.end > range.end).map(|span| span.start).min();
+    Span {
+        start: previous_end.map_or(range.start, |end| end.min(range.start)),
+        end: next_start.map_or(range.end, |start| start.max(range.end)),
+    }
 }
 
 fn check_size(request: &ShiftImportCreate) -> Result<(), Error> {

@@ -212,3 +212,20 @@ fn an_old_list_does_not_bring_back_an_offboarded_user() {
     has(&office.run("pd user create eve@example.org --zone UTC"), &["gets access again"]);
     has(&office.run("pd import people old.csv"), &["admin", "changed"]);
 }
+
+#[test]
+fn the_plan_warns_about_an_unused_schedule_and_a_gap_between_two_files() {
+    let office = office();
+    write(&office, "january.csv", "Week,Primary\n2041-01-07,Bob\n2041-01-14,Dan");
+    has(
+        &office.run("pd import rota january.csv --zone UTC"),
+        &["no escalation policy uses the schedule Primary"],
+    );
+    office.run("pd policy create ops primary");
+
+    write(&office, "next.csv", "Week,Primary\n2041-01-21,Bob\n2041-01-28,Dan");
+    let plan = office.run("pd import rota next.csv --dry-run");
+    assert!(!plan.contains("nobody is on call") && !plan.contains("no escalation policy"), "{plan}");
+    write(&office, "late.csv", "Week,Primary\n2041-01-28,Bob\n2041-02-04,Dan");
+    has(&office.run("pd import rota late.csv --dry-run"), &["nobody is on call", "Mon 21 Jan"]);
+}
