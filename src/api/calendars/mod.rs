@@ -116,6 +116,7 @@ async fn change_settings(
     id: String,
     One(update): One<CalendarUpdate>,
 ) -> Reply<One<Effect>> {
+    cx.require_permission_for(owner(&cx, &id))?;
     let old = cx.object::<Calendar>(&id)?;
     let update = CalendarUpdate { absences: None, ical: None, url: None, time_zone: None, ..update };
     let (change, warnings) = settings_change(&cx, &old, update).await?;

@@ -166,8 +166,8 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
         time_zone: args.zone,
         ..args.options.request(&client, &args.user).await?
     };
-    let known = client.all(&endpoints::LIST_CALENDARS.call()).await?;
-    let known: Option<&Calendar> = known.iter().map(|known| &**known).find(|known| known.name == args.name);
+    let namesakes = with_name(&client, &args.name).await?;
+    let known = namesakes.first();
     if args.dry.is_set() {
         let events = preview::rehearse_import(session, &client, known, &calendar).await?;
         let verb = if known.is_some() { "replace" } else { "create" };
@@ -179,8 +179,40 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
         None => endpoints::CREATE_CALENDAR.send(One(calendar)),
     };
     let made = patient(&client).submit(call).await?;
+    if namesakes.len() > 1 {
+        delete_replaced(session, &client, &made).await?;
+    }
     let now = session.now();
     CALENDARS.print(session, &made, |_| describe_import(&made, now))
+}
+
+/// There are several if an import had users in different time zones.
+async fn with_name(client: &Client, name: &str) -> anyhow::Result<Vec<Calendar>> {
+    let all = client.all(&endpoints::LIST_CALENDARS.call()).await?;
+    Ok(all
+        .iter()
+        .filter(|calendar| calendar.name == name)
+        .map(|calendar| Calendar::clone(calendar))
+        .collect())
+}
+
+/// Deletes what an earlier import with the same name created for users that this import does not have.
+async fn delete_replaced(session: &mut Session, client: &Client, made: &Calendar) -> anyhow::Result<()> {
+    let others = made.import.iter().flat_map(|import| &import.others);
+    let current: Vec<&str> = others.chain([made]).map(|calendar| calendar.head.id.as_str()).collect();
+    for old in with_name(client, &made.name).await? {
+        if current.contains(&old.head.id.as_str()) {
+            continue;
+        }
+        let what = format!("the earlier calendar {} for {}", escape(&old.name), escape(&user_names(&old)));
+        let request = endpoints::DELETE_CALENDAR.call_at(&old.head.id);
+        client
+            .execute(request)
+            .await
+            .with_context(|| format!("imported the file, but cannot delete {what}"))?;
+        session.out.note(&format!("deleted {what}"));
+    }
+    Ok(())
 }
 
 /// The server may take its time for a download.

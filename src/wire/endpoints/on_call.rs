@@ -153,7 +153,8 @@ pub const UPDATE_CALENDAR_SETTINGS: Endpoint<Id, One<CalendarUpdate>, One<Effect
     extension("PUT /calendars/{id}/settings", Configure, "Update calendar settings")
         .query(&[DRY_RUN])
         .limit(Document)
-        .slow();
+        .slow()
+        .or_self(OWN_CALENDARS);
 pub const PREVIEW_NEW_CALENDAR: Endpoint<(), One<CalendarUpdate>, One<CalendarPreview>> =
     extension("POST /calendars/preview", Configure, "Preview a calendar file or URL")
         .limit(File)

@@ -227,3 +227,34 @@ fn doubtful_events_leave_everyone_on_call_and_are_reported() {
     );
     has(&office.run("pd check || true"), &["calendar everyone: newer users whose time off is not read: 1"]);
 }
+
+#[test]
+fn importing_again_replaces_the_calendars_of_all_time_zones() {
+    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+    office
+        .run("pd user create bob@example.org --zone UTC; pd user create cleo@example.org --zone Asia/Tokyo");
+    let import = format!("pd calendar import {} --name holidays", provider.url());
+    provider.reply_with(feed![("Company holiday", "16", "17")]);
+    office.run(&format!("{import} --user bob --user cleo"));
+    assert_eq!(time_off(&office).len(), 2);
+
+    has(&office.run(&format!("{import} --user bob")), &["deleted the earlier calendar holidays for cleo"]);
+    assert_eq!(time_off(&office).len(), 1);
+}
+
+#[test]
+fn a_responder_can_change_only_their_own_calendar() {
+    let (office, provider) = (Office::open_at(Some("2041-01-08T12:00:00Z"), ""), Server::start());
+    office.run("for name in bob cleo; do pd user create $name@example.org --zone UTC --role responder; done");
+    provider.reply_with(feed![("Vacation", "16", "17")]);
+    office.run(&format!("pd calendar import {} --name cleo --user cleo", provider.url()));
+    office.run("pd key create bob --user bob -q > bob.token");
+    let as_bob = |command: &str| format!("PD_TOKEN=$(cat bob.token) pd calendar {command}");
+    office.run(&as_bob(&format!("import {} --name bob --user me", provider.url())));
+    assert_eq!(time_off(&office).len(), 2);
+
+    office.run(&as_bob("set bob --exclude vacation --yes"));
+    office.ends(4, &as_bob("set bob --user cleo --yes"));
+    office.ends(4, &as_bob("set cleo --user bob --yes"));
+    assert_eq!(time_off(&office).len(), 1);
+}
