@@ -49,6 +49,7 @@ fn describe(event: &Component<'_>, names: ZoneNames<'_>, around: &FileContext<'_
         title: unescape(event.value("SUMMARY")),
         description: unescape(event.value("DESCRIPTION")),
         categories: unescape(&categories.join(",")),
+        location: unescape(event.value("LOCATION")),
         status,
         show_as: event::show_as(event, whole_day, around),
         length,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::classify::{is_observance, is_out_of_office};
+use super::classify::{contains_term, is_observance, is_out_of_office};
 use super::holidays::{
     FeedKind, FeedSigns, has_unexplained_words, is_unmistakable_holiday, resembles_holiday,
 };
@@ -26,6 +26,7 @@ pub(super) struct Assigner<'a> {
     pub(super) users: BTreeSet<UserId>,
     pub(super) mode: PeopleMode,
     pub(super) is_for_all_users: bool,
+    pub(super) include: &'a [String],
     pub(super) publisher: &'a str,
     pub(super) is_personal: bool,
     pub(super) has_appointments: bool,
@@ -87,6 +88,8 @@ struct Feed {
     is_personal: bool,
     /// Whether some events say that they are leave, which suggests that the others are not.
     has_leave: bool,
+    /// Whether a name by itself may mean something else than time off, such as a shift.
+    has_doubtful_names: bool,
     /// The names that its leave events start with.
     people_on_leave: BTreeSet<String>,
 }
@@ -118,12 +121,19 @@ impl Assigner<'_> {
                 .any(|event| event.is_leave() && !resembles_holiday(event.title)),
         };
         let leave = events.iter().filter(|event| event.is_leave());
+        let has_leave = events.iter().any(|event| event.kind == Ok(TimeOffKind::Leave));
+        let publisher = title::words(self.publisher);
+        let is_leave_feed = events.iter().any(|event| event.title.is_from_hr_tool())
+            || [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]
+                .iter()
+                .any(|phrases| vocabulary::contains(&publisher, phrases));
         Feed {
             names_people,
             kind: FeedKind::of(self.publisher, &time_off, signs),
             // People copy their leave into their colleagues' calendars.
             is_personal: self.is_personal || events.iter().any(ClassifiedEvent::is_announcement),
-            has_leave: events.iter().any(|event| event.kind == Ok(TimeOffKind::Leave)),
+            has_leave,
+            has_doubtful_names: has_leave && !is_leave_feed,
             people_on_leave: leave.filter_map(ClassifiedEvent::leading_name).map(title::as_typed).collect(),
         }
     }
@@ -153,7 +163,7 @@ impl Assigner<'_> {
             // A bare name is time off, but `Ann Lee: Customer visit` says what else it is.
             Ok(_)
                 if kind == TimeOffKind::Unlabeled
-                    && classified.has_remark()
+                    && (classified.has_remark() || feed.has_doubtful_names)
                     && (feed.names_people || self.owner().is_none()) =>
             {
                 Err(IgnoreReason::NotMarked)
@@ -168,7 +178,8 @@ impl Assigner<'_> {
         let starts_with_person = classified.leading_name().is_some_and(|name| {
             !self.directory.named(name).is_empty() || feed.people_on_leave.contains(&title::as_typed(name))
         });
-        if starts_with_person {
+        // HR tools invite the one person whom a holiday applies to.
+        if starts_with_person || (self.mode == PeopleMode::Auto && self.has_invited_user(classified.event)) {
             return false;
         }
         if kind == TimeOffKind::PublicHoliday {
@@ -238,6 +249,9 @@ impl Assigner<'_> {
         classified: &ClassifiedEvent<'_>,
         names_people: bool,
     ) -> Result<Vec<UserId>, IgnoreReason> {
+        if classified.title.may_name_only_stand_in() {
+            return Err(IgnoreReason::NoName);
+        }
         let names = self.names(classified);
         let users = self.named_users(classified, &names)?;
         if !users.is_empty() {
@@ -294,6 +308,10 @@ impl Assigner<'_> {
         is_namesake.then_some(organizer)
     }
 
+    fn has_invited_user(&self, event: &CalendarEvent) -> bool {
+        sole_attendee(event).is_some_and(|email| self.directory.with_email(email).is_some())
+    }
+
     /// The address of the organizer, if it is a person who is not a user.
     fn organizing_stranger<'e>(&self, classified: &ClassifiedEvent<'e>) -> Option<&'e str> {
         classified.event.organizer.as_deref().filter(|organizer| {
@@ -310,8 +328,6 @@ impl Assigner<'_> {
         remarks: &[Name<'_>],
     ) -> Result<(), IgnoreReason> {
         let event = classified.event;
-        let has_invited_user =
-            sole_attendee(event).is_some_and(|email| self.directory.with_email(email).is_some());
         if remarks.is_empty() || is_out_of_office(event) {
             return Ok(());
         }
@@ -320,7 +336,7 @@ impl Assigner<'_> {
         }
         // In one person's calendar, `Sick - flu` is theirs. In a shared one, `PTO (sam)` need not be its organizer's.
         let is_doubtful = self.owner().is_none() || remarks.iter().any(|remark| remark.is_in_phrase);
-        if classified.is_leave() && is_doubtful && !has_invited_user {
+        if classified.is_leave() && is_doubtful && !self.has_invited_user(event) {
             return Err(IgnoreReason::NotMarked);
         }
         Ok(())
@@ -362,6 +378,10 @@ impl Assigner<'_> {
 
     /// Whether words that match no user are someone's name rather than a remark.
     fn is_stranger(&self, classified: &ClassifiedEvent<'_>, name: &Name<'_>, names_people: bool) -> bool {
+        // `--include Hawaii` says that `PTO - Hawaii` is the owner's.
+        if self.owner().is_some() && contains_term(&title::as_typed(name.words), self.include) {
+            return false;
+        }
         let is_full_name = title::is_full_name(name.words);
         if is_out_of_office(classified.event) && self.owner().is_some() {
             // An invitation such as `Sam OOO` keeps its sender's status in everyone's calendar.
@@ -393,11 +413,13 @@ impl Assigner<'_> {
         let title: &'e Title = classified.title;
         // `May Day` does not name May, but `May day off` does.
         let has_label = classified.is_leave()
-            || matches!(classified.kind, Ok(TimeOffKind::Holiday | TimeOffKind::PublicHoliday));
+            || matches!(
+                classified.kind,
+                Ok(TimeOffKind::Holiday | TimeOffKind::PublicHoliday | TimeOffKind::OutOfOffice)
+            );
         let mut fallback = Vec::new();
         for (index, segment) in title.segments.iter().enumerate() {
-            let stand_in = (0..segment.len())
-                .find(|start| vocabulary::starts_with(&segment[*start..], vocabulary::STAND_IN).is_some());
+            let stand_in = title::stand_in_position(segment);
             if stand_in.is_some() && index > 0 {
                 break;
             }
@@ -413,6 +435,9 @@ impl Assigner<'_> {
             let has_conjunction = vocabulary::contains(segment, vocabulary::CONJUNCTIONS);
             if !has_conjunction || stand_in.is_some() {
                 parts.truncate(1);
+            }
+            if title::ends_with_other_name(segment, &parts) {
+                parts.pop();
             }
             let parts = parts.into_iter().flat_map(|words| {
                 // An HR tool has an event for each person.
@@ -430,7 +455,13 @@ impl Assigner<'_> {
                 && has_label
                 && !title.has_amount()
                 && matches!(&names[..], [name] if name.words.len() == segment.len() && title::is_capitalized(&name.words[0]));
-            if names.iter().any(Name::is_convincing) || stands_alone {
+            // In `Zed OOO (Ann)`, Ann is probably the contact.
+            let is_subject = classified.is_leave()
+                && !title.is_from_hr_tool()
+                && names.first().is_some_and(|name| {
+                    name.starts_title && name.is_in_phrase && title::is_capitalized(&name.words[0])
+                });
+            if names.iter().any(Name::is_convincing) || stands_alone || is_subject {
                 return names;
             }
             if fallback.is_empty() {

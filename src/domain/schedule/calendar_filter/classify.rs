@@ -1,6 +1,6 @@
 //! Decides whether an event is time off.
 
-use super::holidays::{is_local_holiday, names_regions, resembles_holiday};
+use super::holidays::{has_place, is_local_holiday, names_regions, resembles_holiday};
 use super::title::{Title, possible_names, words};
 use super::vocabulary::{self, Phrases};
 use super::{
@@ -18,6 +18,8 @@ const GOOGLE_OUT_OF_OFFICE: &str = "This is an out-of-office event";
 pub(super) struct Classifier<'a> {
     filter: &'a CalendarFilter,
     is_holiday_feed: bool,
+    /// Whether it lists the holidays of one place, which its events may repeat.
+    is_for_one_place: bool,
     /// Whether it lists shifts or other work, so that an event without a label may be work too.
     has_work: bool,
     /// Whether this is someone's everyday calendar, where only marked events are time off.
@@ -43,7 +45,17 @@ impl<'a> Classifier<'a> {
         let is_work = |title: &Title| title.has(vocabulary::WORK) && !title.is_from_hr_tool();
         let has_work = vocabulary::contains(&words(&feed.publisher), vocabulary::ROTA)
             || (!is_holiday_feed && titles.iter().any(is_work));
-        Self { filter, is_holiday_feed, has_work, is_personal, has_appointments: appointments > 0 }
+        let has_one_place = feed.events.windows(2).all(|pair| pair[0].location == pair[1].location);
+        let has_one_category = feed.events.windows(2).all(|pair| pair[0].categories == pair[1].categories);
+        let is_for_one_place = is_holiday_feed && has_one_place && has_one_category;
+        Self {
+            filter,
+            is_holiday_feed,
+            is_for_one_place,
+            has_work,
+            is_personal,
+            has_appointments: appointments > 0,
+        }
     }
 
     pub(super) fn classify(&self, event: &CalendarEvent, title: &Title) -> Result<TimeOffKind, IgnoreReason> {
@@ -96,6 +108,7 @@ impl<'a> Classifier<'a> {
         if is_regional_holiday(event, title)
             || names_regions(title)
             || (!self.is_holiday_feed && is_local_holiday(title))
+            || self.is_holiday_of_one_site(event, title)
         {
             return Err(IgnoreReason::RegionalHoliday);
         }
@@ -134,6 +147,18 @@ impl<'a> Classifier<'a> {
             }
             None => Ok(TimeOffKind::Unlabeled),
         }
+    }
+
+    /// Companies with several offices give a holiday's place in its location, category or description.
+    fn is_holiday_of_one_site(&self, event: &CalendarEvent, title: &Title) -> bool {
+        let has_site = || {
+            // Unlike the other properties, the location is not searched when a filter selects events.
+            let is_chosen = contains_term(&event.location, &self.filter.include);
+            let site = words(&[&*event.location, &event.categories].join(" "));
+            !self.is_for_one_place && !is_chosen && has_place(&site)
+        };
+        let is_restricted = || words(first_line(event)).last().is_some_and(|last| last == "only");
+        resembles_holiday(title) && !is_leave(event, title) && (has_site() || is_restricted())
     }
 
     fn is_official_celebration(&self, title: &Title) -> bool {
@@ -211,11 +236,12 @@ fn is_regional_holiday(event: &CalendarEvent, title: &Title) -> bool {
 
 /// Whether a term occurs at the start of a word in the title, the categories or the first line of the description.
 fn matches_any(event: &CalendarEvent, terms: &[String]) -> bool {
-    if terms.is_empty() {
-        return false;
-    }
-    let text = [&*event.title, &event.categories, first_line(event)].join("\n");
-    let normalized = format!(" {}", words(&text).join(" "));
+    !terms.is_empty()
+        && contains_term(&[&*event.title, &event.categories, first_line(event)].join("\n"), terms)
+}
+
+pub(super) fn contains_term(text: &str, terms: &[String]) -> bool {
+    let normalized = format!(" {}", words(text).join(" "));
     terms.iter().any(|term| {
         let wanted = words(term).join(" ");
         // Emoji are not words, and some scripts do not separate words.

@@ -53,13 +53,15 @@ const ZONE_REGIONS: [&str; 5] = ["Europe", "America", "Asia", "Australia", "Afri
 
 /// Whether a holiday is for one place, as `Company holiday - India` and `Berlin office closed` are.
 pub(super) fn is_local_holiday(title: &Title) -> bool {
-    let is_city = |word: &Word| {
+    let is_place = |segment: &Vec<Word>| !is_named_day(segment) && has_place(segment);
+    title.has(vocabulary::PUBLIC_HOLIDAY) && title.segments.iter().any(is_place)
+}
+
+pub(super) fn has_place<W: AsRef<str>>(words: &[W]) -> bool {
+    let is_city = |word: &W| {
         ZONE_REGIONS.iter().any(|region| Zone::named(&format!("{region}/{}", word.as_ref())).is_some())
     };
-    let is_place = |segment: &Vec<Word>| {
-        !is_named_day(segment) && (vocabulary::contains(segment, PLACES) || segment.iter().any(is_city))
-    };
-    title.has(vocabulary::PUBLIC_HOLIDAY) && title.segments.iter().any(is_place)
+    vocabulary::contains(words, PLACES) || words.iter().any(is_city)
 }
 
 /// Whether a holiday ends with where it applies, as `Diwali (India office)` and `Fronleichnam (BW, BY)` do.

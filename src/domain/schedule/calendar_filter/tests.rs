@@ -383,6 +383,7 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
 fn an_invitation_to_someone_elses_leave_leaves_the_owner_on_call() {
     for (event, expected) in [
         (day("Zed OOO"), "unknown Zed"),
+        (day("Bob in Lisbon"), "unlisted Bob O'Brien"),
         (invited("Zed Stone - Vacation", "zed", &[]), "unknown Zed Stone"),
         (invited("Vacation", "zed", &[]), "unknown zed@example.org"),
         (invited("Vacation", "bob", &[]), "unlisted Bob O'Brien"),
@@ -427,9 +428,62 @@ fn leave_is_not_given_to_its_organizer_or_a_namesake_in_doubt() {
 }
 
 #[test]
+fn a_stand_in_stays_on_call() {
+    for (title, expected) in [
+        ("Zed OOO (Ann)", "unknown Zed"),
+        ("Zed OOO / Ann", "unknown Zed"),
+        ("Ann OOO / Bob", "Ann Lee"),
+        ("Ann OOO & Bob OOO", "Ann Lee, Bob O'Brien"),
+        ("OOO, Ann is backup", "NoName"),
+        ("OOO Ann covering", "NoName"),
+        ("PTO Ann, covered by Bob", "Ann Lee"),
+        ("Study leave - Ann", "Ann Lee"),
+    ] {
+        check(&auto(), EVERYONE, &[(day(title), expected)]);
+    }
+    let filter = CalendarFilter { include: vec!["PTO".to_owned()], ..auto() };
+    check(
+        &filter,
+        EVERYONE,
+        &[(day("PTO (Bob on call)"), "NoName"), (day("Ann PTO (Bob on call)"), "Ann Lee")],
+    );
+}
+
+#[test]
+fn a_holiday_of_one_site_or_person_is_not_everyones() {
+    let at = |location: &str| CalendarEvent { location: location.to_owned(), ..day("Public holiday") };
+    let cases = [
+        (at("India"), "RegionalHoliday"),
+        (at("London office"), "RegionalHoliday"),
+        (at(""), "everyone"),
+        (CalendarEvent { categories: "India".to_owned(), ..day("Independence Day") }, "RegionalHoliday"),
+        (described("Bank holiday", "UK only"), "RegionalHoliday"),
+        (invited("Public holiday", "hr", &["bob"]), "Bob O'Brien"),
+    ];
+    check(&auto(), EVERYONE, &cases);
+    check(
+        &CalendarFilter { include: vec!["india".to_owned()], ..auto() },
+        EVERYONE,
+        &[(at("India"), "everyone")],
+    );
+
+    let feed = FeedContent { publisher: "India Holidays".to_owned(), events: vec![at("India"), at("India")] };
+    let decisions = decide(&feed, &auto(), &directory(), &[id(0), id(1)]).events;
+    assert!(decisions.iter().all(|decision| matches!(decision, Decision::Everyone(_))));
+}
+
+#[test]
+fn an_include_term_settles_that_a_word_is_not_a_name() {
+    let filter = CalendarFilter { include: vec!["Hawaii".to_owned(), "OOO".to_owned()], ..auto() };
+    check(&auto(), ANN, &[(day("PTO - Hawaii"), "unknown Hawaii")]);
+    check(&filter, ANN, &[(day("PTO - Hawaii"), "Ann Lee"), (day("Zed OOO"), "unknown Zed")]);
+}
+
+#[test]
 fn an_event_without_a_label_is_not_time_off_in_a_mixed_calendar() {
     check(&auto(), ANN, &[(day("Vacation"), "Ann Lee"), (day("Dentist"), "NotMarked")]);
     check(&auto(), EVERYONE, &[(day("Sprint planning"), "Meeting"), (day("Ann"), "NotMarked")]);
+    check(&auto(), EVERYONE, &[(day("Bob PTO"), "Bob O'Brien"), (day("Ann"), "NotMarked")]);
 }
 
 #[test]

@@ -62,6 +62,16 @@ impl Title {
         self.segments.iter().any(|segment| vocabulary::starts_with(segment, phrases) == Some(segment.len()))
     }
 
+    /// In `OOO, Ann is backup` and `OOO Ann covering`, the name between the leave and the role may belong to either.
+    pub(super) fn may_name_only_stand_in(&self) -> bool {
+        let Some(first) = self.segments.first() else { return false };
+        let Some(role) = stand_in_position(first).filter(|role| !first[*role].follows_comma) else {
+            return false;
+        };
+        vocabulary::starts_with(first, vocabulary::LEAVE).is_some()
+            && !possible_names(&first[..role]).is_empty()
+    }
+
     pub(super) fn is_from_hr_tool(&self) -> bool {
         self.has_amount() || self.has_type_prefix
     }
@@ -71,6 +81,12 @@ impl Title {
         let [.., number, unit] = &self.words[..] else { return false };
         self.segments.len() > 1 && is_number(number) && ["day", "days", "hour", "hours"].contains(&&**unit)
     }
+}
+
+/// Where a segment starts to speak of the person who stands in.
+pub(super) fn stand_in_position(segment: &[Word]) -> Option<usize> {
+    (0..segment.len())
+        .find(|start| vocabulary::starts_with(&segment[*start..], vocabulary::STAND_IN).is_some())
 }
 
 /// Spells out the end of `Ann - AL` and `Ann (A/L)`.
@@ -105,6 +121,14 @@ pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
     names.push(&segment[start..position]);
     names.retain(|name| !name.is_empty());
     names
+}
+
+/// In `Zed OOO / Bob`, the name before the leave is the absent person's, and the one after it is someone else's.
+pub(super) fn ends_with_other_name(segment: &[Word], names: &[&[Word]]) -> bool {
+    let [first, .., last] = names else { return false };
+    let is_first_at_start = first.as_ptr_range().start == segment.as_ptr_range().start;
+    let is_last_at_end = last.as_ptr_range().end == segment.as_ptr_range().end;
+    is_first_at_start && is_last_at_end && vocabulary::contains(segment, vocabulary::LEAVE)
 }
 
 /// Whether a segment is short, and has no word about time off.

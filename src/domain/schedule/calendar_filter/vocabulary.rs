@@ -90,7 +90,8 @@ pub(super) const OFFICIAL_CELEBRATION: Phrases = &[
 pub(super) const FILLER: Phrases = &[
     "is", "on", "for", "of", "the", "my", "all", "half", "first", "last", "day", "days", "hour", "hours", "week", "am",
     "pm", "morning", "afternoon", "paid", "unpaid", "personal", "family", "summer", "winter", "christmas", "easter",
-    "today", "time", "work", "approved", "genehmigt", "bezahlter", "unbezahlter",
+    "today", "time", "work", "approved", "genehmigt", "bezahlter", "unbezahlter", "medical", "study", "compassionate", "special", "emergency",
+    "carer", "carers", "military", "volunteer", "adoption", "shared", "casual", "earned", "long service", "ski",
 ];
 
 /// Words in the email address of a tool or a department.
@@ -134,6 +135,7 @@ pub(super) const STAND_IN: Phrases = &[
     "by",
     "deputy",
     "delegate",
+    "on call",
 ];
 
 /// The number of words in the first of these phrases that `words` starts with.
