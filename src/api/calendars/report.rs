@@ -99,10 +99,17 @@ fn warnings(selection: &Selection) -> Vec<String> {
     }
     let unassigned = count(&[IgnoreReason::NoName, IgnoreReason::NotEveryones]);
     if unassigned > 0 {
-        warnings.push(format!(
-            "events that take nobody off call because they name no user: {unassigned}; if every event is for all of the \
-             calendar's users, add --people all"
-        ));
+        let is_personal = |decision: &Decision| {
+            matches!(decision, Decision::Users(..) | Decision::Ignored(IgnoreReason::OtherUsers(_)))
+        };
+        // `--people all` would take everyone off call for one person's leave.
+        let fix = if selection.events().any(|(_, decision)| is_personal(decision)) {
+            "import days off for everyone as a separate calendar"
+        } else {
+            "if every event is for all of the calendar's users, add --people all"
+        };
+        warnings
+            .push(format!("events that take nobody off call because they name no user: {unassigned}; {fix}"));
     }
     warnings
 }

@@ -168,6 +168,7 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
     };
     let namesakes = with_name(&client, &args.name).await?;
     let known = namesakes.first();
+    warn_about_dropped_users(session, &namesakes, &calendar);
     if args.dry.is_set() {
         let events = preview::rehearse_import(session, &client, known, &calendar).await?;
         let verb = if known.is_some() { "replace" } else { "create" };
@@ -194,6 +195,20 @@ async fn with_name(client: &Client, name: &str) -> anyhow::Result<Vec<Calendar>>
         .filter(|calendar| calendar.name == name)
         .map(|calendar| Calendar::clone(calendar))
         .collect())
+}
+
+/// A common name, such as `vacation`, may already be someone else's calendar.
+fn warn_about_dropped_users(session: &mut Session, namesakes: &[Calendar], request: &CalendarUpdate) {
+    let Some(kept) = &request.users else { return };
+    let users = namesakes.iter().flat_map(|calendar| &calendar.users);
+    let dropped: Vec<_> = users.filter(|user| kept.iter().all(|kept| kept.id != user.id)).cloned().collect();
+    if !dropped.is_empty() {
+        session.out.note(&format!(
+            "{}: replacing the calendar with this name removes its time off for {}; to keep it, use another --name",
+            Tone::Warning.paint("warning"),
+            escape(&names(&dropped))
+        ));
+    }
 }
 
 /// Deletes what an earlier import with the same name created for users that this import does not have.

@@ -238,6 +238,7 @@ fn importing_again_replaces_the_calendars_of_all_time_zones() {
     office.run(&format!("{import} --user bob --user cleo"));
     assert_eq!(time_off(&office).len(), 2);
 
+    has(&office.run(&format!("{import} --user bob --dry-run")), &["removes its time off for cleo"]);
     has(&office.run(&format!("{import} --user bob")), &["deleted the earlier calendar holidays for cleo"]);
     assert_eq!(time_off(&office).len(), 1);
 }
@@ -253,6 +254,10 @@ fn a_responder_can_change_only_their_own_calendar() {
     office.run(&as_bob(&format!("import {} --name bob --user me", provider.url())));
     assert_eq!(time_off(&office).len(), 2);
 
+    has(
+        &office.ends(4, &as_bob(&format!("import {} --name cleo --user me", provider.url()))),
+        &["use another --name"],
+    );
     office.run(&as_bob("set bob --exclude vacation --yes"));
     office.ends(4, &as_bob("set bob --user cleo --yes"));
     office.ends(4, &as_bob("set cleo --user bob --yes"));
