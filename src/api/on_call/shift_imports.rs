@@ -58,6 +58,7 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
             new,
             &[extend_to_neighbors(new, range, future)],
         )?);
+        result.effect.warnings.extend(kept_override_warning(&after, new, range));
         if after.policies.referrers(new.id).next().is_none() {
             result.effect.warnings.push(format!(
                 "no escalation policy uses the schedule {}, so it pages nobody; add it to a policy, or import into \
@@ -71,6 +72,17 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         result.effect.applied = true;
     }
     Ok(One(result))
+}
+
+/// Deleting a file's last row does not remove its shift, because the range then ends before it.
+fn kept_override_warning(state: &State, schedule: &Schedule, range: Span) -> Option<String> {
+    let next = schedule.overrides.iter().find(|entry| entry.span().contains(range.end))?;
+    Some(format!(
+        "the import into {} ends on {}; the later overrides are kept, starting with {}'s",
+        schedule.name,
+        Zone::named_or_utc(&schedule.time_zone).format_with_zone(range.end),
+        state.users.get(&next.user)?.name
+    ))
 }
 
 /// Extends the range to the overrides before and after it, so that a gap between two imported files is reported too.

@@ -254,7 +254,14 @@ impl Resolver {
         let is_doubtful = end.weekday() == row.start.weekday()
             || boundary.written.time.is_some_and(|time| time.seconds == 0);
         match self.conventions.end_date.or(self.end_date) {
-            Some(EndDate::Excluded) => Ok(end),
+            Some(EndDate::Excluded) => {
+                if self.conventions.end_date.is_none() {
+                    self.notes.insert(
+                        "shifts end at the handoff on their end date; if not, add --end-date included",
+                    );
+                }
+                Ok(end)
+            }
             None if is_doubtful && end > row.start => {
                 let message = "the shift could end at the start or at the end of this day; add --end-date excluded or \
                                --end-date included";

@@ -21,6 +21,16 @@ pub(super) struct Covered {
     pub(super) start: Timestamp,
     pub(super) end: Timestamp,
     pub(super) place: Place,
+    pub(super) is_empty: bool,
+}
+
+impl Covered {
+    fn row(&self) -> Option<usize> {
+        match self.place {
+            Place::Cell { row, .. } => Some(row),
+            _ => None,
+        }
+    }
 }
 
 fn days(from: Timestamp, to: Timestamp) -> u64 {
@@ -84,16 +94,65 @@ pub(super) fn check_first_shift(
     year: Option<i16>,
     now: Timestamp,
     problems: &mut Problems,
+    notes: &mut BTreeSet<String>,
 ) {
     let start = zone.civil(shift.start);
     let days = days(now, shift.start);
-    if days > FAR_DAYS && year != Some(start.year()) {
-        let message = format!(
-            "the first shift is on {}, {days} days from now; correct the year, or confirm it with --year {}",
-            start.strftime("%-d %B %Y"),
-            start.year()
+    if days <= FAR_DAYS {
+        return;
+    }
+    let distance = format!("the first shift is on {}, {days} days from now", start.strftime("%-d %B %Y"));
+    if year == Some(start.year()) {
+        notes.insert(format!(
+            "{distance}; --year is the year of the file's first date, so check that it is right"
+        ));
+    } else {
+        problems.add(
+            shift.place,
+            format!("{distance}; correct the year, or confirm it with --year {}", start.year()),
         );
-        problems.add(shift.place, message);
+    }
+}
+
+/// The start and end of the time in which the file replaces overrides. Rows that have ended count too, so that the range
+/// has no hole if the current row was removed.
+pub(super) fn range(rows: &[Covered]) -> (Timestamp, Timestamp) {
+    // A month's grid leaves the other days of its first and last week empty. They belong to other files.
+    let filled: BTreeSet<_> = rows.iter().filter(|cell| !cell.is_empty).filter_map(Covered::row).collect();
+    let is_padding = |cell: &&Covered| cell.is_empty && cell.row().is_some_and(|row| filled.contains(&row));
+    let cells = || rows.iter().filter(|cell| !is_padding(cell));
+    let start = cells().map(|cell| cell.start).min().unwrap_or(Timestamp::MAX);
+    let end = cells().map(|cell| cell.end).max().unwrap_or(Timestamp::MIN);
+    (start, end)
+}
+
+/// In a sorted file, a row with a mistyped month would stretch the range over another file's shifts, and remove them.
+pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut Problems) {
+    let rows: Vec<Covered> = cells
+        .chunk_by(|cell, next| cell.row() == next.row())
+        .filter(|row| row[0].row().is_some())
+        .map(|row| {
+            let (start, end) = range(row);
+            Covered { start, end, ..row[0] }
+        })
+        .collect();
+    let earliest = (0..rows.len()).min_by_key(|index| rows[*index].start);
+    let latest = (0..rows.len()).max_by_key(|index| rows[*index].start);
+    for index in earliest.into_iter().chain(latest) {
+        let mut others = rows.clone();
+        let row = others.remove(index);
+        let [first, _, .., last] = others[..] else { return };
+        if rows.is_sorted_by_key(|row| row.start) || !others.is_sorted_by_key(|other| other.start) {
+            continue;
+        }
+        // Past shifts never change, so only upcoming time counts.
+        let distance = first.start.since(row.end.max(now)).max(row.start.since(last.end));
+        let gaps = others.windows(2).map(|pair| pair[1].start.since(pair[0].end));
+        if gaps.max().is_some_and(|usual| distance > usual) {
+            let message =
+                "the date is out of order and far from the other rows; correct it, or sort the rows";
+            problems.add(row.place, message.to_owned());
+        }
     }
 }
 

@@ -287,11 +287,7 @@ impl<'a> Builder<'a> {
                 .problems
                 .add_once(Place::File, "the file has too many shifts; import a shorter period".to_owned());
         }
-        covered.push(Covered { start, end, place });
-        let range = &mut self.schedules[schedule];
-        // Rows that have ended count too, so that the range has no hole if the current row was removed.
-        range.start = range.start.min(start);
-        range.end = range.end.max(end);
+        covered.push(Covered { start, end, place, is_empty: person.is_empty() });
         let is_nobody = self.directory.is_nobody(person);
         if end <= self.now {
             self.ended += usize::from(!is_nobody);
@@ -353,15 +349,18 @@ impl<'a> Builder<'a> {
     }
 
     fn finish(mut self) -> Result<Rota, Problems> {
+        for (index, rows) in &self.covered {
+            let schedule = &mut self.schedules[*index];
+            (schedule.start, schedule.end) = plausibility::range(rows);
+            plausibility::check_ended_rows(rows, self.now, &mut self.problems);
+            plausibility::check_stray_row(rows, self.now, &mut self.problems);
+        }
         let last_end = self
             .schedules
             .iter()
             .filter(|schedule| schedule.start < schedule.end)
             .max_by_key(|schedule| schedule.end);
         let last_end = last_end.map(|schedule| schedule.zone.format(schedule.end));
-        for rows in self.covered.values() {
-            plausibility::check_ended_rows(rows, self.now, &mut self.problems);
-        }
         self.schedules.retain(|schedule| schedule.end > self.now);
         for schedule in &mut self.schedules {
             schedule.shifts = plausibility::without_overlaps(
@@ -377,6 +376,7 @@ impl<'a> Builder<'a> {
                     self.options.year,
                     self.now,
                     &mut self.problems,
+                    &mut self.notes,
                 );
             }
         }

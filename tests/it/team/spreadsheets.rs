@@ -229,3 +229,16 @@ fn the_plan_warns_about_an_unused_schedule_and_a_gap_between_two_files() {
     write(&office, "late.csv", "Week,Primary\n2041-01-28,Bob\n2041-02-04,Dan");
     has(&office.run("pd import rota late.csv --dry-run"), &["nobody is on call", "Mon 21 Jan"]);
 }
+
+#[test]
+fn monthly_grids_keep_each_others_days() {
+    let office = office();
+    let header = "Week,Mon,Tue,Wed,Thu,Fri,Sat,Sun";
+    write(&office, "first.csv", &format!("{header}\n2041-01-14,Bob,Bob,Bob,,,,"));
+    write(&office, "second.csv", &format!("{header}\n2041-01-14,,,,Dan,Dan,Dan,Dan"));
+    let import = |file: &str| office.run(&format!("pd import rota {file} --schedule grid --zone UTC --yes"));
+    import("first.csv");
+    has(&import("second.csv"), &["0 removed"]);
+    has(&import("first.csv"), &["nothing to do", "the later overrides are kept, starting with Dan's"]);
+    has(&shifts(&office, "grid"), &["bob", "dan"]);
+}

@@ -358,3 +358,13 @@ fn a_note_that_changes_its_shift_is_not_ignored() {
         (&file("release at 14:00"), "", shift),
     ]);
 }
+
+#[test]
+fn a_row_with_a_mistyped_month_is_rejected() {
+    let file = |third| format!("Week,Name\n2027-02-01,Ann\n2027-02-08,Jörg\n{third},Ann\n2027-02-22,Jörg");
+    let error = "row 4, column B: the date is out of order";
+    check(&[(&file("2027-01-11"), "--per week", error), (&file("2027-03-15"), "--per week", error)]);
+    // A week that is added later, next to the others, is no mistake.
+    let appended = "Week,Name\n2027-02-01,Ann\n2027-02-08,Jörg\n2027-02-15,Ann\n2027-01-25,Jörg";
+    assert!(read(appended, &into_ops()).starts_with("ops 27-01-25"));
+}
