@@ -221,7 +221,8 @@ fn first_line(event: &CalendarEvent) -> &str {
 pub(super) fn is_observance(event: &CalendarEvent) -> bool {
     let mut rest = event.description.lines().skip(1);
     let has_menu_path = rest.any(|line| line.contains("Google") && line.contains(" > "));
-    has_menu_path || first_line(event).eq_ignore_ascii_case("observance")
+    has_menu_path
+        || ["observance", "gedenktag"].iter().any(|word| first_line(event).eq_ignore_ascii_case(word))
 }
 
 /// Google describes these as `Public holiday in Scotland`, and Personio names the location in the type prefix.
@@ -230,8 +231,13 @@ fn is_regional_holiday(event: &CalendarEvent, title: &Title) -> bool {
     let has_location = prefix.is_some_and(|prefix| {
         vocabulary::contains(prefix, vocabulary::PUBLIC_HOLIDAY) && !possible_names(prefix).is_empty()
     });
-    has_location
-        || vocabulary::starts_with(&words(first_line(event)), &["public holiday in", "feiertag in"]).is_some()
+    let description = words(first_line(event));
+    let is_described_as_regional = vocabulary::starts_with(
+        &description,
+        &["public holiday in", "feiertag in", "gesetzlicher feiertag in"],
+    )
+    .is_some();
+    has_location || is_described_as_regional || title.has(&["regional holiday", "regionaler feiertag"])
 }
 
 /// Whether a term occurs at the start of a word in the title, the categories or the first line of the description.

@@ -69,6 +69,7 @@ pub(super) fn names_regions(title: &Title) -> bool {
     let [first, .., last] = &title.segments[..] else { return false };
     let is_code = |word: &Word| word.as_ref().len() == 2 && is_capitalized(word);
     is_named_day(first)
+        && vocabulary::starts_with(last, &["office closed"]) != Some(last.len())
         && (vocabulary::contains(last, &["office", "only"]) || (last.len() > 1 && last.iter().all(is_code)))
 }
 

@@ -79,7 +79,7 @@ impl Title {
     /// Whether it ends with an amount of leave, such as `3 days`.
     pub(super) fn has_amount(&self) -> bool {
         let [.., number, unit] = &self.words[..] else { return false };
-        self.segments.len() > 1 && is_number(number) && ["day", "days", "hour", "hours"].contains(&&**unit)
+        self.segments.len() > 1 && is_number(number) && vocabulary::UNITS.contains(&&**unit)
     }
 }
 
@@ -108,7 +108,9 @@ pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
     while let Some(word) = segment.get(position) {
         let rest = &segment[position..];
         let phrase = NOT_NAMES.iter().find_map(|phrases| vocabulary::starts_with(rest, phrases));
-        if let Some(length) = phrase.or(is_number(&word.normalized).then_some(1)) {
+        if let Some(length) =
+            phrase.or((is_number(&word.normalized) || is_date(segment, position)).then_some(1))
+        {
             names.push(&segment[start..position]);
             position += length;
             start = position;
@@ -121,6 +123,26 @@ pub(super) fn possible_names(segment: &[Word]) -> Vec<&[Word]> {
     names.push(&segment[start..position]);
     names.retain(|name| !name.is_empty());
     names
+}
+
+/// Whether the word at `position` is part of a date, as in `OOO Jan 4` and `PTO Mon-Fri`, rather than a name.
+fn is_date(segment: &[Word], position: usize) -> bool {
+    let is_one_of = |phrases, position: usize| {
+        segment.get(position..).is_some_and(|rest| vocabulary::starts_with(rest, phrases).is_some())
+    };
+    // The number in `PTO Jan 3 days` is an amount.
+    let is_day = |position: usize| {
+        segment.get(position).is_some_and(|word| is_number(&word.normalized))
+            && !is_one_of(vocabulary::UNITS, position + 1)
+    };
+    if is_one_of(vocabulary::MONTHS, position) {
+        return is_day(position + 1) || position.checked_sub(1).is_some_and(is_day);
+    }
+    // In `Good Friday` and `Easter Monday`, the weekday belongs to a holiday's name.
+    let is_about_leave = [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY]
+        .iter()
+        .any(|phrases| vocabulary::contains(segment, phrases));
+    is_one_of(vocabulary::WEEKDAYS, position) && (is_about_leave || is_one_of(vocabulary::WEEKDAYS, 0))
 }
 
 /// In `Zed OOO / Bob`, the name before the leave is the absent person's, and the one after it is someone else's.

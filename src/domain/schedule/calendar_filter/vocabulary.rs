@@ -43,6 +43,7 @@ pub(super) const WORK: Phrases = &[
     "hand off", "kick off", "sign off", "cut off", "roll out", "on call", "probation", "start date", "end date",
     "bereitschaft", "rufbereitschaft", "back from", "urlaubssperre", "freeze", "holiday cover", "vacation cover",
     "leave cover", "urlaubsvertretung", "working", "works", "lunch", "dinner", "shopping", "1 1 with",
+    "holiday schedule", "half term holiday", "school holiday", "school holidays",
 ];
 
 /// HR tools put the state of a request into the title.
@@ -69,7 +70,7 @@ pub(super) const OBSERVANCES: Phrases = &[
     "groundhog day", "tax day", "daylight saving", "valentine", "valentines", "halloween", "mother day", "mothers day",
     "father day", "fathers day", "april fool", "april fools", "earth day", "flag day", "black friday", "cyber monday", "pay day",
     "ash wednesday", "palm sunday", "mardi gras", "cinco de mayo", "kwanzaa", "grandparents day", "patriot day", "arbor day",
-    "valentinstag", "aschermittwoch", "muttertag", "advent", "nikolaus", "sommerzeit", "winterzeit",
+    "valentinstag", "rosenmontag", "aschermittwoch", "muttertag", "advent", "nikolaus", "sommerzeit", "winterzeit",
 ];
 /// In the name of a feed, these show that its events are shifts.
 pub(super) const ROTA: Phrases =
@@ -93,6 +94,20 @@ pub(super) const FILLER: Phrases = &[
     "today", "time", "work", "approved", "genehmigt", "bezahlter", "unbezahlter", "medical", "study", "compassionate", "special", "emergency",
     "carer", "carers", "military", "volunteer", "adoption", "shared", "casual", "earned", "long service", "ski",
 ];
+
+#[rustfmt::skip]
+pub(super) const MONTHS: Phrases = &[
+    "jan", "january", "januar", "feb", "february", "februar", "mar", "march", "marz", "apr", "april", "may", "mai", "jun", "june",
+    "juni", "jul", "july", "juli", "aug", "august", "sep", "sept", "september", "oct", "october", "okt", "oktober", "nov",
+    "november", "dec", "december", "dez", "dezember",
+];
+/// Without `sun`, which is a name too.
+#[rustfmt::skip]
+pub(super) const WEEKDAYS: Phrases = &[
+    "mon", "monday", "tue", "tues", "tuesday", "wed", "wednesday", "thu", "thur", "thurs", "thursday", "fri", "friday", "sat",
+    "saturday", "sunday",
+];
+pub(super) const UNITS: Phrases = &["day", "days", "hour", "hours"];
 
 /// Words in the email address of a tool or a department.
 pub(super) const SHARED_MAILBOXES: Phrases = &[

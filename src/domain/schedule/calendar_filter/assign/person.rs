@@ -52,6 +52,12 @@ impl Assigner<'_> {
                 return Err(IgnoreReason::UnknownName(namesake.to_owned()));
             }
             let taking_part: Vec<_> = name.users.iter().filter(|user| participants.contains(user)).collect();
+            // Priya's `Vacation (May)` may be in May.
+            let is_month = name.words.len() == 1 && vocabulary::contains(name.words, vocabulary::MONTHS);
+            if is_month && !name.users.is_empty() && !participants.is_empty() && taking_part.is_empty() {
+                let candidates = [&name.users[..], &participants].concat();
+                return Err(IgnoreReason::AmbiguousName(String::new(), candidates));
+            }
             match (&name.users[..], &taking_part[..]) {
                 ([], _) => {}
                 ([user], _) | (_, &[user]) => users.push(*user),

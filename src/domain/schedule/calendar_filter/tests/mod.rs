@@ -1,6 +1,8 @@
 //! Titles and properties in the forms that HR tools, Outlook and Google publish.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod holidays;
+
 use super::*;
 
 const PEOPLE: [(&str, &str); 7] = [
@@ -191,24 +193,6 @@ fn only_out_of_office_counts_in_a_personal_calendar() {
 }
 
 #[test]
-fn public_holidays_apply_to_everyone_even_if_they_resemble_a_name() {
-    let observance = "Observance\nTo hide observances, go to Google Calendar Settings > Holidays in Examplia";
-    let cases = [
-        (day("May Day"), "everyone"),
-        (day("Early May Bank Holiday"), "everyone"),
-        (day("Labor Day (May)"), "everyone"),
-        (day("[US] Independence Day"), "everyone"),
-        (day("King's Birthday"), "everyone"),
-        (invited("Founders Day", "ann", &[]), "everyone"),
-        (described("Guru Nanak's Birthday", "Public holiday"), "everyone"),
-        (described("Valentine's Day", observance), "Observance"),
-        (described("Muttertag", "Gedenktag\nAusblenden: Google Kalender > Feiertage"), "Observance"),
-        (described("St Andrew's Day", "Public holiday in Scotland"), "RegionalHoliday"),
-    ];
-    check(&auto(), EVERYONE, &cases);
-}
-
-#[test]
 fn filters_override_the_automatic_decisions() {
     let terms = |term: &str| vec![term.to_owned()];
     let filter = CalendarFilter {
@@ -259,77 +243,6 @@ fn leave_never_takes_everyone_off_call() {
     }
     let all_events = CalendarFilter { events: EventMode::All, ..auto() };
     check(&all_events, EVERYONE, &[(hour("Yara dentist"), "NotEveryones")]);
-}
-
-#[test]
-fn a_holiday_is_everyones_only_if_its_title_or_its_feed_shows_it() {
-    let titles = ["Christmas Day", "Founders Day", "Karfreitag", "Matariki"];
-    let everyones = |publisher: &str, titles: &[&str]| {
-        let feed = FeedContent {
-            publisher: publisher.to_owned(),
-            events: titles.iter().copied().map(day).collect(),
-        };
-        let decisions = decide(&feed, &auto(), &Directory::default(), &[id(0), id(1)]).events;
-        decisions.iter().filter(|decision| matches!(decision, Decision::Everyone(_))).count()
-    };
-    assert_eq!(everyones("Holidays in New Zealand", &titles), 4);
-    assert_eq!(everyones("NZ holidays", &titles), 3);
-    assert_eq!(everyones("Team holidays", &titles), 3);
-    assert_eq!(everyones("Company holidays", &titles), 3);
-    assert_eq!(everyones("", &titles), 3);
-    assert_eq!(everyones("Holidays", &["Yara", "Zed", "Yara Christmas", "Boxing Day"]), 1);
-}
-
-/// Holidays and observances change how the rest of a feed is read, so every combination of them is tried.
-#[test]
-fn holidays_in_a_team_calendar_do_not_make_personal_events_apply_to_everyone() {
-    let groups: [&[&str]; 6] = [
-        &["Valentine's Day"],
-        &["Christmas Day", "Boxing Day", "Good Friday", "Easter Monday", "New Year's Day", "Labor Day"],
-        &["Company holiday"],
-        &["Ann"],
-        &["Annie OOO"],
-        &["Yara", "Zed Stone", "Ann's Big Day"],
-    ];
-    let personal = groups[3..].concat();
-    let users: Vec<UserId> = EVERYONE.iter().copied().map(id).collect();
-    for publisher in ["", "Holidays", "Platform holidays", "Team calendar", "UK team holidays"] {
-        for chosen in 0..1 << groups.len() {
-            let chosen_groups = groups.iter().enumerate().filter(|(index, _)| chosen >> index & 1 == 1);
-            let titles: Vec<&str> = chosen_groups.flat_map(|(_, group)| group.iter().copied()).collect();
-            let events = titles.iter().copied().map(day).collect();
-            let feed = FeedContent { publisher: publisher.to_owned(), events };
-            let decisions = decide(&feed, &auto(), &directory(), &users).events;
-            for (title, decision) in titles.iter().zip(decisions) {
-                let is_everyones = matches!(decision, Decision::Everyone(_));
-                let is_holiday = !personal.contains(title) && *title != "Valentine's Day";
-                assert_eq!(is_everyones, is_holiday, "{title} among {titles:?} in `{publisher}`");
-            }
-        }
-    }
-}
-
-#[test]
-fn a_holiday_feed_with_personal_events_is_not_trusted_with_unknown_titles() {
-    let observance = described("Halloween", "Observance");
-    check(&auto(), EVERYONE, &[(observance.clone(), "Observance"), (day("Matariki"), "everyone")]);
-    for (personal, whose, unknown) in
-        [("Ann", "Ann Lee", "unknown Yara"), ("Annie OOO", "unknown Annie", "NotEveryones")]
-    {
-        let cases = [
-            (observance.clone(), "Observance"),
-            (day("Christmas Day"), "everyone"),
-            (day(personal), whose),
-            (day("Yara"), unknown),
-        ];
-        check(&auto(), EVERYONE, &cases);
-    }
-}
-
-#[test]
-fn a_title_that_ends_with_day_is_not_enough_for_a_holiday() {
-    check(&auto(), EVERYONE, &[(day("Demo Day"), "NotEveryones"), (day("Release Day"), "NotEveryones")]);
-    check(&auto(), EVERYONE, &[(day("Demo Day"), "NotEveryones"), (day("Christmas Day"), "everyone")]);
 }
 
 #[test]
@@ -428,6 +341,24 @@ fn leave_is_not_given_to_its_organizer_or_a_namesake_in_doubt() {
 }
 
 #[test]
+fn a_date_in_a_title_is_not_a_name() {
+    for title in ["OOO May 3-7", "OOO 30/4 - 4 May", "Vacation Feb 1-5", "OOO Mon-Fri", "PTO (Thu-Fri)"] {
+        check(&auto(), EVERYONE, &[(invited(title, "ann", &[]), "Ann Lee")]);
+        check(&auto(), ANN, &[(day(title), "Ann Lee")]);
+    }
+    for (event, expected) in [
+        (day("Vacation May 3-7"), "NoName"),
+        (day("May OOO 3-7"), "May"),
+        (day("PTO May 3 days"), "May"),
+        (day("Bob OOO May 3"), "Bob O'Brien"),
+        (invited("Vacation (May)", "ann", &[]), "one of Ann Lee, May"),
+        (day("May half term holiday"), "Meeting"),
+    ] {
+        check(&auto(), EVERYONE, &[(event, expected)]);
+    }
+}
+
+#[test]
 fn a_stand_in_stays_on_call() {
     for (title, expected) in [
         ("Zed OOO (Ann)", "unknown Zed"),
@@ -447,29 +378,6 @@ fn a_stand_in_stays_on_call() {
         EVERYONE,
         &[(day("PTO (Bob on call)"), "NoName"), (day("Ann PTO (Bob on call)"), "Ann Lee")],
     );
-}
-
-#[test]
-fn a_holiday_of_one_site_or_person_is_not_everyones() {
-    let at = |location: &str| CalendarEvent { location: location.to_owned(), ..day("Public holiday") };
-    let cases = [
-        (at("India"), "RegionalHoliday"),
-        (at("London office"), "RegionalHoliday"),
-        (at(""), "everyone"),
-        (CalendarEvent { categories: "India".to_owned(), ..day("Independence Day") }, "RegionalHoliday"),
-        (described("Bank holiday", "UK only"), "RegionalHoliday"),
-        (invited("Public holiday", "hr", &["bob"]), "Bob O'Brien"),
-    ];
-    check(&auto(), EVERYONE, &cases);
-    check(
-        &CalendarFilter { include: vec!["india".to_owned()], ..auto() },
-        EVERYONE,
-        &[(at("India"), "everyone")],
-    );
-
-    let feed = FeedContent { publisher: "India Holidays".to_owned(), events: vec![at("India"), at("India")] };
-    let decisions = decide(&feed, &auto(), &directory(), &[id(0), id(1)]).events;
-    assert!(decisions.iter().all(|decision| matches!(decision, Decision::Everyone(_))));
 }
 
 #[test]
