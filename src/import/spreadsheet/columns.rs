@@ -277,11 +277,7 @@ fn people_columns(
     builder: &mut Builder<'_>,
     problems: &mut Problems,
 ) -> Vec<PersonColumn> {
-    let mut people = if header.has(Field::Schedule) {
-        Vec::new()
-    } else {
-        schedule_columns(table, header, builder, problems)
-    };
+    let mut people = schedule_columns(table, header, builder, problems);
     let email = header.column(Field::Email, problems);
     let name = header.column(Field::Name, problems);
     let parts: Vec<usize> = [Field::FirstName, Field::LastName]
@@ -328,9 +324,13 @@ fn schedule_columns(
     let mut found: Vec<PersonColumn> = Vec::new();
     for (column, weekday) in header.columns.iter().zip(weekday_run(&headers)) {
         let has_users = || table.values(column.index).any(|value| builder.directory.knows(value));
-        if column.field.is_some()
-            || !(weekday.is_some() || builder.is_schedule_name(&column.name) || has_users())
-        {
+        // If each row names its schedule, a header can only name a day.
+        let holds_people = if header.has(Field::Schedule) {
+            weekday.is_some() && !header.has(Field::Name)
+        } else {
+            weekday.is_some() || builder.is_schedule_name(&column.name) || has_users()
+        };
+        if column.field.is_some() || !holds_people {
             continue;
         }
         let place = header.row.place(column.index);

@@ -368,3 +368,17 @@ fn a_row_with_a_mistyped_month_is_rejected() {
     let appended = "Week,Name\n2027-02-01,Ann\n2027-02-08,Jörg\n2027-02-15,Ann\n2027-01-25,Jörg";
     assert!(read(appended, &into_ops()).starts_with("ops 27-01-25"));
 }
+
+#[test]
+fn a_weekday_grid_can_have_a_row_for_each_schedule() {
+    let file =
+        "Week,Role,Mon,Tue,Wed,Thu,Fri\n2027-01-04,Primary,Ann,Jörg,,,\n2027-01-04,Secondary,Jörg,,Ann,,";
+    let expected = [
+        "Primary 27-01-04 00:00 27-01-05 00:00 ann",
+        "Primary 27-01-05 00:00 27-01-06 00:00 joerg",
+        "Secondary 27-01-04 00:00 27-01-05 00:00 joerg",
+        "Secondary 27-01-06 00:00 27-01-07 00:00 ann",
+    ];
+    assert_eq!(read(file, &Options::default()), expected.join("\n"));
+    assert!(read(file, &into_ops()).contains("--schedule cannot be used"));
+}
