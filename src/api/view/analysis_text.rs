@@ -79,7 +79,7 @@ pub(crate) fn finding(view: &View<'_>, finding: &Finding) -> String {
         FindingKind::LayerAbsent { schedule, layer, stands_in, although_absent } => {
             let layers = view.state.schedules.get(schedule).and_then(|schedule| schedule.layer(*layer));
             let then = if *although_absent {
-                "is also off but stays on call because nobody else is available"
+                "is also off and stays in the schedule, but is paged only if nobody else in the policy can be"
             } else {
                 "from a lower layer is on call instead"
             };

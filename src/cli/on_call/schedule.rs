@@ -233,7 +233,7 @@ pub(crate) fn describe_absence(layer: &AbsentLayer, told: impl Fn(&str) -> Strin
     let (start, end) = (told(&layer.start), told(&layer.end));
     let who = escape(layer.stands_in.name());
     let then = if layer.although_absent {
-        format!("{who} stays on call because no one else is available")
+        format!("{who} stays in the schedule, but is paged only if nobody else in the policy can be")
     } else {
         format!("{who} covers")
     };

@@ -137,7 +137,7 @@ fn when_everybody_is_off_it_is_told_who_stands_in() {
         ] {
             assert!(told.contains(part), "no `{part}` in {told}");
         }
-        assert!(told.contains("stays on call because no one else is available"), "{told}");
+        assert!(told.contains("stays in the schedule, but is paged only if nobody else"), "{told}");
     }
     assert_eq!(pd(&rig, "calendar list --columns name,users"), "holidays\tmia\nholidays\tyui\n");
 
