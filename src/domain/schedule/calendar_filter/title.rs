@@ -62,6 +62,21 @@ impl Title {
         self.segments.iter().any(|segment| vocabulary::starts_with(segment, phrases) == Some(segment.len()))
     }
 
+    /// The words that directly follow a word for leave, and may change its meaning, as in `holiday shift`.
+    pub(super) fn words_after_leave(&self) -> impl Iterator<Item = &[Word]> {
+        self.segments.iter().flat_map(|segment| {
+            let segment = &segment[..stand_in_position(segment).unwrap_or(segment.len())];
+            let ends_of_leave: Vec<usize> = (0..segment.len())
+                .filter_map(|start| Some(start + leave_length(&segment[start..])?))
+                .collect();
+            let follows_leave = move |words: &&[Word]| {
+                !words[0].follows_comma
+                    && ends_of_leave.iter().any(|end| segment[*end..].as_ptr() == words.as_ptr())
+            };
+            possible_names(segment).into_iter().filter(follows_leave)
+        })
+    }
+
     /// In `OOO, Ann is backup` and `OOO Ann covering`, the name between the leave and the role may belong to either.
     pub(super) fn may_name_only_stand_in(&self) -> bool {
         let Some(first) = self.segments.first() else { return false };
@@ -81,6 +96,20 @@ impl Title {
         let [.., number, unit] = &self.words[..] else { return false };
         self.segments.len() > 1 && is_number(number) && vocabulary::UNITS.contains(&&**unit)
     }
+}
+
+/// The length of the phrase for leave or a holiday that the words start with.
+fn leave_length(words: &[Word]) -> Option<usize> {
+    [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]
+        .iter()
+        .find_map(|phrases| vocabulary::starts_with(words, phrases))
+}
+
+/// The `Bob` in `Bob 7-8 Jan`.
+pub(super) fn without_date(segment: &[Word]) -> &[Word] {
+    let is_in_date = |position: &usize| is_number(segment[*position].as_ref()) || is_date(segment, *position);
+    let start = (1..segment.len()).rev().take_while(is_in_date).last().unwrap_or(segment.len());
+    if vocabulary::contains(&segment[start..], vocabulary::MONTHS) { &segment[..start] } else { segment }
 }
 
 /// Where a segment starts to speak of the person who stands in.

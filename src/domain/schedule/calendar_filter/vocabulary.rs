@@ -43,7 +43,7 @@ pub(super) const WORK: Phrases = &[
     "hand off", "kick off", "sign off", "cut off", "roll out", "on call", "probation", "start date", "end date",
     "bereitschaft", "rufbereitschaft", "back from", "urlaubssperre", "freeze", "holiday cover", "vacation cover",
     "leave cover", "urlaubsvertretung", "working", "works", "lunch", "dinner", "shopping", "1 1 with",
-    "holiday schedule", "half term holiday", "school holiday", "school holidays",
+    "out of hours", "coverage", "holiday schedule", "half term holiday", "school holiday", "school holidays",
 ];
 
 /// HR tools put the state of a request into the title.
@@ -126,8 +126,9 @@ pub(super) const SHARED_MAILBOXES: Phrases = &[
 
 pub(super) const CONJUNCTIONS: Phrases = &["and", "und", "&", "+"];
 
-/// What follows is a place or a companion.
-pub(super) const PREPOSITIONS: Phrases = &["in", "to", "at", "with", "until"];
+/// What follows is a place, a companion or a date.
+pub(super) const PREPOSITIONS: Phrases =
+    &["in", "to", "at", "with", "until", "till", "through", "thru", "from", "back", "ab", "vom", "bis"];
 
 /// Between a name and a word for leave, these show that the leave is someone else's, or is on other days.
 pub(super) const NOT_OWN_LEAVE: Phrases = &[

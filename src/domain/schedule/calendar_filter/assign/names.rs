@@ -43,7 +43,7 @@ impl Assigner<'_> {
             let mut parts = match (is_user, has_label) {
                 (false, _) if is_type => Vec::new(),
                 (false, true) => title::possible_names(segment),
-                _ => vec![segment],
+                _ => vec![title::without_date(segment)],
             };
             // In `Ann OOO, Bob` only Ann is off, unlike in `Ann and Bob OOO`.
             let has_conjunction = vocabulary::contains(segment, vocabulary::CONJUNCTIONS);
@@ -69,11 +69,15 @@ impl Assigner<'_> {
                 && has_label
                 && !title.has_amount()
                 && matches!(&names[..], [name] if name.words.len() == segment.len() && title::is_capitalized(&name.words[0]));
-            // In `Zed OOO (Ann)`, Ann is probably the contact.
+            // In `Zed OOO (Ann)` and `Zed - OOO - Ann`, Ann is probably the contact.
+            let is_followed_by_leave =
+                title.segments.get(1).is_some_and(|next| title::possible_names(next).is_empty());
             let is_subject = classified.is_leave()
                 && !title.is_from_hr_tool()
                 && names.first().is_some_and(|name| {
-                    name.starts_title && name.is_in_phrase && title::is_capitalized(&name.words[0])
+                    name.starts_title
+                        && (name.is_in_phrase || is_followed_by_leave)
+                        && title::is_capitalized(&name.words[0])
                 });
             if names.iter().any(Name::is_convincing) || stands_alone || is_subject {
                 return names;

@@ -21,7 +21,11 @@ impl Assigner<'_> {
         let names = self.names(classified);
         let users = self.named_users(classified, &names)?;
         if !users.is_empty() {
-            return Ok(users);
+            return if self.is_about_something_else(classified) {
+                Err(IgnoreReason::NotMarked)
+            } else {
+                Ok(users)
+            };
         }
         let stranger = names.iter().find(|name| self.is_stranger(classified, name, names_people));
         if let Some(stranger) = stranger {
@@ -37,6 +41,20 @@ impl Assigner<'_> {
             self.check_remarks(classified, &names)?;
         }
         self.unnamed_user(classified, names_people).map(|user| vec![user])
+    }
+
+    /// `Ann holiday duty` and `Bob PTO approval` name a user and leave, but are not their time off.
+    fn is_about_something_else(&self, classified: &ClassifiedEvent<'_>) -> bool {
+        let is_confirmed = classified.is_included
+            || classified.title.is_from_hr_tool()
+            || is_out_of_office(classified.event);
+        let is_understood = |words: &[Word]| {
+            let first_name = words.chunk_by(|_, next| !next.follows_comma).next().unwrap_or(words);
+            !self.directory.named(words).is_empty()
+                || !self.directory.named(first_name).is_empty()
+                || vocabulary::contains(words, &["request"])
+        };
+        !is_confirmed && !classified.title.words_after_leave().all(is_understood)
     }
 
     /// The users that the title names.
@@ -122,7 +140,11 @@ impl Assigner<'_> {
     ) -> Result<UserId, IgnoreReason> {
         let event = classified.event;
         // An HR tool invites the person on leave, but a colleague invites whoever should know.
-        if let Some(colleague) = self.organizing_stranger(classified).filter(|_| classified.is_leave()) {
+        let is_their_own = |colleague: &&str| {
+            let first_segment = classified.title.segments.first();
+            classified.is_leave() || first_segment.is_some_and(|words| resembles_address(words, colleague))
+        };
+        if let Some(colleague) = self.organizing_stranger(classified).filter(is_their_own) {
             return Err(IgnoreReason::UnknownName(colleague.to_owned()));
         }
         // An out-of-office status belongs to the calendar's owner, unless it came with an invitation to someone's leave.

@@ -92,6 +92,24 @@ fn a_title_that_ends_with_day_is_not_enough_for_a_holiday() {
 }
 
 #[test]
+fn duty_on_a_holiday_is_not_time_off() {
+    for (title, expected) in [
+        ("Ann - out of hours", "Meeting"),
+        ("Holiday coverage: Ann", "Meeting"),
+        ("Ann - holiday shift", "NotMarked"),
+        ("Ann Holiday Duty", "NotMarked"),
+        ("Ann PTO approval", "NotMarked"),
+        ("Ann jury duty", "Ann Lee"),
+        ("Ann off sick", "Ann Lee"),
+        ("Ann OOO, dentist", "Ann Lee"),
+        ("Holiday Ann Lee", "Ann Lee"),
+        ("OOO Ann, Bob", "Ann Lee, Bob O'Brien"),
+    ] {
+        check(&auto(), EVERYONE, &[(day(title), expected)]);
+    }
+}
+
+#[test]
 fn a_holiday_of_one_site_or_person_is_not_everyones() {
     let at = |location: &str| CalendarEvent { location: location.to_owned(), ..day("Public holiday") };
     let cases = [

@@ -296,6 +296,7 @@ fn a_user_who_is_only_mentioned_stays_on_call() {
 fn an_invitation_to_someone_elses_leave_leaves_the_owner_on_call() {
     for (event, expected) in [
         (day("Zed OOO"), "unknown Zed"),
+        (invited("Zed in Spain", "zed", &["ann"]), "unknown zed@example.org"),
         (day("Bob in Lisbon"), "unlisted Bob O'Brien"),
         (invited("Zed Stone - Vacation", "zed", &[]), "unknown Zed Stone"),
         (invited("Vacation", "zed", &[]), "unknown zed@example.org"),
@@ -351,6 +352,9 @@ fn a_date_in_a_title_is_not_a_name() {
         (day("May OOO 3-7"), "May"),
         (day("PTO May 3 days"), "May"),
         (day("Bob OOO May 3"), "Bob O'Brien"),
+        (day("Bob OOO from Monday"), "Bob O'Brien"),
+        (day("Bob 7-8 Jan"), "Bob O'Brien"),
+        (day("Bob May 6"), "Bob O'Brien"),
         (invited("Vacation (May)", "ann", &[]), "one of Ann Lee, May"),
         (day("May half term holiday"), "Meeting"),
     ] {
@@ -363,6 +367,7 @@ fn a_stand_in_stays_on_call() {
     for (title, expected) in [
         ("Zed OOO (Ann)", "unknown Zed"),
         ("Zed OOO / Ann", "unknown Zed"),
+        ("Zed - PTO - Ann", "unknown Zed"),
         ("Ann OOO / Bob", "Ann Lee"),
         ("Ann OOO & Bob OOO", "Ann Lee, Bob O'Brien"),
         ("OOO, Ann is backup", "NoName"),
