@@ -1,12 +1,13 @@
 //! `/shift_imports`: an addition of `pd`. Sets the shifts of several schedules with one command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use pd_base::address;
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
 use pd_domain::desired::{Desired, DesiredSchedule, fold_name};
+use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
 use pd_domain::schedule::changes::NewOverride;
 use pd_domain::schedule::moves::moves;
@@ -45,6 +46,7 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
     // Unlike other changes, an import is reported for its whole range, and also for schedules that it creates.
     let mut result = ShiftImport { effect: Effect { unchanged, ..Effect::default() }, schedules: Vec::new() };
     let future = Span { start: cx.deps().clock.now(), ..Span::ALWAYS };
+    let mut assigned = BTreeSet::new();
     for (requested, range) in request.schedules.iter().zip(ranges) {
         let Some(new) = after.schedules.with_name(&requested.name).next() else { continue };
         let old = cx.state.schedules.get(&new.id).map(|old| &**old);
@@ -53,11 +55,9 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         let old_shifts = old.map(|old| cx.state.resolve_schedule(old).shifts(range)).unwrap_or_default();
         let moved = moves(&old_shifts, &after.resolve_schedule(new).shifts(range), range);
         result.effect.moves.extend(shift_changes(&cx.state, &after, new, &moved));
-        result.effect.warnings.extend(cx.conflict_warnings(
-            &after,
-            new,
-            &[extend_to_neighbors(new, range, future)],
-        )?);
+        assigned.extend(moved.iter().filter_map(|change| change.to));
+        let checked = extend_to_neighbors(new, range, future);
+        result.effect.warnings.extend(cx.conflict_warnings(&after, new, &[checked])?);
         result.effect.warnings.extend(kept_override_warning(&after, new, range));
         if after.policies.referrers(new.id).next().is_none() {
             result.effect.warnings.push(format!(
@@ -67,11 +67,30 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
             ));
         }
     }
+    result.effect.warnings.extend(former_namesake_warnings(&after, &assigned));
     if !cx.query.flag("dry_run")? {
         cx.submit(operation, None).await?;
         result.effect.applied = true;
     }
     Ok(One(result))
+}
+
+/// After a user has left, a first name in an old file silently fits their namesake.
+fn former_namesake_warnings(state: &State, assigned: &BTreeSet<UserId>) -> Vec<String> {
+    let first_name = |name: &str| name.split_whitespace().next().map(str::to_lowercase);
+    let deleted = state.sign_ins.keys().filter(|id| !state.users.contains_key(*id));
+    let former: BTreeMap<_, _> =
+        deleted.filter_map(|id| state.user_name(*id)).map(|name| (first_name(name), name)).collect();
+    let mut warnings = Vec::new();
+    for user in assigned.iter().filter_map(|id| state.users.get(id)) {
+        if let Some(namesake) = former.get(&first_name(&user.name)) {
+            warnings.push(format!(
+                "{} has the same first name as {namesake}, who was offboarded or deleted; check whom the file means",
+                user.name
+            ));
+        }
+    }
+    warnings
 }
 
 /// Deleting a file's last row does not remove its shift, because the range then ends before it.

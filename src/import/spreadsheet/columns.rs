@@ -323,7 +323,11 @@ fn schedule_columns(
     let headers: Vec<&str> = header.columns.iter().map(|column| column.header.as_str()).collect();
     let mut found: Vec<PersonColumn> = Vec::new();
     for (column, weekday) in header.columns.iter().zip(weekday_run(&headers)) {
-        let has_users = || table.values(column.index).any(|value| builder.directory.knows(value));
+        // Users may be called April or Jan.
+        let has_users = || {
+            !has_word(&column.name, &["month", "monat"])
+                && table.values(column.index).any(|value| builder.directory.knows(value))
+        };
         // If each row names its schedule, a header can only name a day.
         let holds_people = if header.has(Field::Schedule) {
             weekday.is_some() && !header.has(Field::Name)

@@ -22,6 +22,8 @@ pub(super) struct Covered {
     pub(super) end: Timestamp,
     pub(super) place: Place,
     pub(super) is_empty: bool,
+    /// The month in which it starts, in the schedule's time zone.
+    pub(super) month: i8,
 }
 
 impl Covered {
@@ -117,9 +119,14 @@ pub(super) fn check_first_shift(
 /// The start and end of the time in which the file replaces overrides. Rows that have ended count too, so that the range
 /// has no hole if the current row was removed.
 pub(super) fn range(rows: &[Covered]) -> (Timestamp, Timestamp) {
-    // A month's grid leaves the other days of its first and last week empty. They belong to other files.
-    let filled: BTreeSet<_> = rows.iter().filter(|cell| !cell.is_empty).filter_map(Covered::row).collect();
-    let is_padding = |cell: &&Covered| cell.is_empty && cell.row().is_some_and(|row| filled.contains(&row));
+    // A month's grid leaves the other months' days in its first and last week empty. They belong to other files.
+    let filled = || rows.iter().filter(|cell| !cell.is_empty);
+    let filled_rows: BTreeSet<usize> = filled().filter_map(Covered::row).collect();
+    let filled_months: BTreeSet<_> = filled().map(|cell| (cell.row(), cell.month)).collect();
+    let is_padding = |cell: &&Covered| {
+        cell.row().is_some_and(|row| filled_rows.contains(&row))
+            && !filled_months.contains(&(cell.row(), cell.month))
+    };
     let cells = || rows.iter().filter(|cell| !is_padding(cell));
     let start = cells().map(|cell| cell.start).min().unwrap_or(Timestamp::MAX);
     let end = cells().map(|cell| cell.end).max().unwrap_or(Timestamp::MIN);

@@ -287,7 +287,8 @@ impl<'a> Builder<'a> {
                 .problems
                 .add_once(Place::File, "the file has too many shifts; import a shorter period".to_owned());
         }
-        covered.push(Covered { start, end, place, is_empty: person.is_empty() });
+        let month = self.schedules[schedule].zone.civil(start).month();
+        covered.push(Covered { start, end, place, is_empty: person.is_empty(), month });
         let is_nobody = self.directory.is_nobody(person);
         if end <= self.now {
             self.ended += usize::from(!is_nobody);

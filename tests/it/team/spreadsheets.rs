@@ -234,11 +234,41 @@ fn the_plan_warns_about_an_unused_schedule_and_a_gap_between_two_files() {
 fn monthly_grids_keep_each_others_days() {
     let office = office();
     let header = "Week,Mon,Tue,Wed,Thu,Fri,Sat,Sun";
-    write(&office, "first.csv", &format!("{header}\n2041-01-14,Bob,Bob,Bob,,,,"));
-    write(&office, "second.csv", &format!("{header}\n2041-01-14,,,,Dan,Dan,Dan,Dan"));
+    write(&office, "first.csv", &format!("{header}\n2041-01-28,Bob,Bob,Bob,Bob,,,"));
+    write(&office, "second.csv", &format!("{header}\n2041-01-28,,,,,Dan,Dan,Dan"));
     let import = |file: &str| office.run(&format!("pd import rota {file} --schedule grid --zone UTC --yes"));
     import("first.csv");
     has(&import("second.csv"), &["0 removed"]);
     has(&import("first.csv"), &["nothing to do", "the later overrides are kept, starting with Dan's"]);
-    has(&shifts(&office, "grid"), &["bob", "dan"]);
+
+    // An empty day of the file's own month is cleared.
+    write(&office, "first.csv", &format!("{header}\n2041-01-28,Bob,Bob,Bob,,,,"));
+    has(&import("first.csv"), &["1 removed"]);
+    has(&import("second.csv"), &["nothing to do"]);
+}
+
+#[test]
+fn a_rota_that_repeats_the_rotation_does_not_undo_time_off() {
+    let office = office();
+    office.run(
+        "pd schedule create primary --weekly bob,dan --zone UTC
+         pd schedule export primary --since 2041-01-14T09:00Z --days 14 > rota.csv
+         pd away 'Jan 15-16' --user dan --yes; pd away 'Jan 22-23' --user bob --yes",
+    );
+    let covered = shifts(&office, "primary");
+    has(&covered, &["15T00 17T00 bob", "22T00 24T00 dan"]);
+    has(&office.run("pd import rota rota.csv"), &["nothing to do"]);
+    assert_eq!(shifts(&office, "primary"), covered);
+}
+
+#[test]
+fn the_plan_warns_if_a_name_may_mean_a_former_user() {
+    let office = office();
+    office.run(
+        "pd user create 'Dan Green <green@example.org>' --zone UTC; pd user offboard dan@example.org --yes",
+    );
+    write(&office, "rota.csv", "Week,Primary\n2041-01-14,Dan\n2041-01-21,Bob");
+    let warning = "Dan Green has the same first name as Dan, who was offboarded or deleted";
+    has(&office.run("pd import rota rota.csv --zone UTC"), &[warning]);
+    assert!(!office.run("pd import rota rota.csv").contains(warning));
 }

@@ -382,3 +382,13 @@ fn a_weekday_grid_can_have_a_row_for_each_schedule() {
     assert_eq!(read(file, &Options::default()), expected.join("\n"));
     assert!(read(file, &into_ops()).contains("--schedule cannot be used"));
 }
+
+#[test]
+fn a_month_column_is_not_a_schedule() {
+    let mut account = account();
+    account.users[0].name = "April Sample".to_owned();
+    let now = Timestamp::parse("2027-01-01T12:00:00Z").unwrap();
+    let file = "Month,Week,Primary\nApril,2027-04-05,Jörg";
+    let problems = rota::read(file.as_bytes(), &account, &Options::default(), now).unwrap_err().lines();
+    assert!(problems[0].contains("ignore it with --column 'Month='"), "{problems:?}");
+}

@@ -44,9 +44,14 @@ pub(super) fn apply(
 
     let schedule = check::find::<Schedule>(draft, id)?;
     let current = draft.state.resolve_schedule(&schedule).shifts(range);
-    let current = Assignments::new(current.iter().map(|shift| (shift.span, shift.on_call.user)));
+    let on_call = Assignments::new(current.iter().map(|shift| (shift.span, shift.on_call.user)));
+    // An override applies even during time off, so one that only repeats the rotation would undo the user's cover.
+    let scheduled = Assignments::new(
+        current.iter().map(|shift| (shift.span, shift.on_call.instead_of.unwrap_or(shift.on_call.user))),
+    );
     for shift in shifts {
-        if clip(span_of(shift), range).is_some_and(|span| !current.has(span, shift.user)) {
+        let differs = |span| !on_call.has(span, shift.user) && !scheduled.has(span, shift.user);
+        if clip(span_of(shift), range).is_some_and(differs) {
             overrides::create(draft, id, shift)?;
         }
     }
