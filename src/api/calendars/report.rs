@@ -95,7 +95,7 @@ fn warnings(selection: &Selection) -> Vec<String> {
     let has_time_off = selection.events().any(|(_, decision)| !matches!(decision, Decision::Ignored(_)));
     if !has_time_off && count(&[IgnoreReason::Meeting, IgnoreReason::NotMarked]) > 0 {
         warnings
-            .push("no upcoming event looks like time off; to count every event, add --events all".to_owned());
+            .push("no upcoming event looks like time off; to count some, add --include TEXT, or to count every event, add --events all".to_owned());
     }
     let unassigned = count(&[IgnoreReason::NoName, IgnoreReason::NotEveryones]);
     if unassigned > 0 {

@@ -42,9 +42,9 @@ impl<'a> Classifier<'a> {
         // A few half days do not turn a list of holidays into a personal calendar.
         let is_mostly_appointments = appointments >= 2 && appointments * 2 >= feed.events.len();
         let is_personal = !is_holiday_feed && (has_clear_sign || is_mostly_appointments);
-        let is_work = |title: &Title| title.has(vocabulary::WORK) && !title.is_from_hr_tool();
+        let names_work = |title: &Title| title.has(vocabulary::WORK) && !title.is_from_hr_tool();
         let has_work = vocabulary::contains(&words(&feed.publisher), vocabulary::ROTA)
-            || (!is_holiday_feed && titles.iter().any(is_work));
+            || (!is_holiday_feed && titles.iter().any(names_work));
         let has_one_place = feed.events.windows(2).all(|pair| pair[0].location == pair[1].location);
         let has_one_category = feed.events.windows(2).all(|pair| pair[0].categories == pair[1].categories);
         let is_for_one_place = is_holiday_feed && has_one_place && has_one_category;
@@ -128,7 +128,7 @@ impl<'a> Classifier<'a> {
             }
             _ => {}
         }
-        if title.has(vocabulary::WORK) || title.is_one_of(AVAILABILITY) || (is_short && is_booked(event)) {
+        if is_work(event, title) || title.is_one_of(AVAILABILITY) || (is_short && is_booked(event)) {
             return Err(IgnoreReason::Meeting);
         }
         if (title.has(vocabulary::CELEBRATION) || event.title.contains('🎂'))
@@ -189,6 +189,12 @@ fn is_leave(event: &CalendarEvent, title: &Title) -> bool {
     title.has(vocabulary::LEAVE)
         || title.is_one_of(vocabulary::LEAVE_IF_ALL_DAY)
         || (event.length == EventLength::Days && title.has(vocabulary::LEAVE_IF_ALL_DAY))
+}
+
+/// `Overtime` by itself is work, unlike `Overtime compensation`.
+fn is_work(event: &CalendarEvent, title: &Title) -> bool {
+    let is_one_on_one = event.title.split_whitespace().any(|word| word == "1:1");
+    title.has(vocabulary::WORK) || title.has_segment(&["overtime"]) || is_one_on_one
 }
 
 /// `Ann covers Bob's vacation` and `Ann's last day before PTO` are days on which Ann works.

@@ -11,7 +11,7 @@ const NAMES: Phrases = &[
     "new year", "new years", "christmas", "xmas", "boxing", "easter", "good friday", "thanksgiving", "independence", "labor",
     "labour", "memorial", "veterans", "presidents", "juneteenth", "columbus", "martin luther king", "mlk", "may day",
     "ascension", "pentecost", "whit", "epiphany", "assumption", "all saints", "corpus christi", "national day", "canada day",
-    "australia day", "anzac", "king birthday", "queen birthday", "st patrick", "st stephen", "diwali", "holi", "eid",
+    "australia day", "anzac", "king birthday", "queen birthday", "st stephen", "diwali", "holi", "eid",
     "neujahr", "neujahrstag", "heilige drei konige", "karfreitag", "ostern", "ostersonntag", "ostermontag", "tag der arbeit",
     "maifeiertag", "himmelfahrt", "pfingsten", "pfingstsonntag", "pfingstmontag", "fronleichnam", "deutschen einheit",
     "reformationstag", "allerheiligen", "heiligabend", "weihnachten", "weihnachtstag", "weihnachtsfeiertag", "silvester",
@@ -135,7 +135,15 @@ impl FeedKind {
                     || title.segments.len() < 2
                     || !title.has_segment(vocabulary::HOLIDAY)
             }
-            Self::MostlyHolidays => resembles_holiday(title),
+            // `Good Friday - Yara` says who is on duty.
+            Self::MostlyHolidays => {
+                let is_explained = |segment: &Vec<Word>| {
+                    is_named_day(segment)
+                        || possible_names(segment).is_empty()
+                        || vocabulary::contains(segment, SEASONS)
+                };
+                resembles_holiday(title) && title.segments.iter().all(is_explained)
+            }
             Self::Other => is_holiday_name(&title.words),
         }
     }
@@ -150,6 +158,14 @@ pub(super) fn resembles_holiday(title: &Title) -> bool {
 /// Whether the title is a holiday in any feed. `Easter` and `Noel` alone could be someone's time off.
 pub(super) fn is_unmistakable_holiday(title: &Title) -> bool {
     title.words.len() > 1 && is_holiday_name(&title.words)
+}
+
+/// Whether the title's first segment is a holiday.
+pub(super) fn starts_with_holiday(title: &Title) -> bool {
+    let is_holiday = |segment: &Vec<Word>| {
+        is_named_day(segment) || vocabulary::contains(segment, vocabulary::PUBLIC_HOLIDAY)
+    };
+    title.segments.first().is_some_and(is_holiday)
 }
 
 fn is_well_known(title: &Title) -> bool {

@@ -98,6 +98,10 @@ impl Title {
     }
 }
 
+pub(super) fn has_leave(segment: &[Word]) -> bool {
+    (0..segment.len()).any(|start| leave_length(&segment[start..]).is_some())
+}
+
 /// The length of the phrase for leave or a holiday that the words start with.
 fn leave_length(words: &[Word]) -> Option<usize> {
     [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]

@@ -42,7 +42,7 @@ pub(super) const WORK: Phrases = &[
     "off site", "away day", "business trip", "dienstreise", "party", "deadline", "reminder", "handover", "handoff",
     "hand off", "kick off", "sign off", "cut off", "roll out", "on call", "probation", "start date", "end date",
     "bereitschaft", "rufbereitschaft", "back from", "urlaubssperre", "freeze", "holiday cover", "vacation cover",
-    "leave cover", "urlaubsvertretung", "working", "works", "lunch", "dinner", "shopping", "1 1 with",
+    "leave cover", "urlaubsvertretung", "working", "works", "worked", "lunch", "dinner", "shopping",
     "out of hours", "coverage", "holiday schedule", "half term holiday", "school holiday", "school holidays",
 ];
 

@@ -7,7 +7,9 @@ mod person;
 use std::collections::BTreeSet;
 
 use self::feed::Feed;
-use super::holidays::{FeedKind, has_unexplained_words, is_unmistakable_holiday, resembles_holiday};
+use super::holidays::{
+    FeedKind, has_unexplained_words, is_unmistakable_holiday, resembles_holiday, starts_with_holiday,
+};
 use super::title::{self, Title, Word};
 use super::{
     CalendarEvent, Decision, Decisions, Directory, IgnoreReason, PeopleMode, TimeOffKind, vocabulary,
@@ -88,6 +90,9 @@ impl Assigner<'_> {
         {
             return Err(IgnoreReason::NotMarked);
         }
+        if self.mode != PeopleMode::All && self.may_be_holiday_duty(classified) {
+            return Err(IgnoreReason::NotMarked);
+        }
         if self.mode == PeopleMode::All || self.is_everyones(classified, kind, feed) {
             let is_holiday = kind == TimeOffKind::Unlabeled && resembles_holiday(classified.title);
             return Ok(Decision::Everyone(if is_holiday { TimeOffKind::Holiday } else { kind }));
@@ -110,6 +115,17 @@ impl Assigner<'_> {
             }
             users => Ok(Decision::Users(kind, self.listed(users?)?)),
         }
+    }
+
+    /// `Good Friday - Ann` is how teams note who works on a holiday.
+    fn may_be_holiday_duty(&self, classified: &ClassifiedEvent<'_>) -> bool {
+        let title = classified.title;
+        let is_user = |segment: &Vec<Word>| {
+            !self.directory.named(segment).is_empty() && !vocabulary::contains(segment, vocabulary::MONTHS)
+        };
+        starts_with_holiday(title)
+            && !(classified.is_leave() || title.is_from_hr_tool())
+            && title.segments[1..].iter().any(is_user)
     }
 
     /// Whether the event applies to all of the calendar's users, whoever they are.

@@ -20,6 +20,9 @@ impl Assigner<'_> {
         }
         let names = self.names(classified);
         let users = self.named_users(classified, &names)?;
+        if !users.is_empty() && self.is_someone_elses_leave(classified, &names) {
+            return Err(IgnoreReason::NoName);
+        }
         if !users.is_empty() {
             return if self.is_about_something_else(classified) {
                 Err(IgnoreReason::NotMarked)
@@ -41,6 +44,23 @@ impl Assigner<'_> {
             self.check_remarks(classified, &names)?;
         }
         self.unnamed_user(classified, names_people).map(|user| vec![user])
+    }
+
+    /// In `Priya (Will OOO)`, the word for leave goes with another name than the one that stands alone.
+    fn is_someone_elses_leave(&self, classified: &ClassifiedEvent<'_>, names: &[Name<'_>]) -> bool {
+        let names_other = |segment: &Vec<Word>| {
+            // Before most words for leave, an unknown word is as likely a kind of leave, as in `Garden leave`.
+            let is_personal = vocabulary::contains(segment, &["ooo", "out of office", "is"]);
+            title::possible_names(segment).into_iter().any(|words| {
+                let users = self.directory.named(words);
+                let is_name = !users.is_empty() || (is_personal && title::is_capitalized(&words[0]));
+                is_name && names.iter().all(|name| name.users != users)
+            })
+        };
+        let mut with_leave = classified.title.segments.iter().filter(|segment| title::has_leave(segment));
+        !classified.title.is_from_hr_tool()
+            && names.iter().all(|name| !name.is_in_phrase)
+            && with_leave.any(names_other)
     }
 
     /// `Ann holiday duty` and `Bob PTO approval` name a user and leave, but are not their time off.

@@ -88,6 +88,11 @@ fn a_holiday_feed_with_personal_events_is_not_trusted_with_unknown_titles() {
 #[test]
 fn a_title_that_ends_with_day_is_not_enough_for_a_holiday() {
     check(&auto(), EVERYONE, &[(day("Demo Day"), "NotEveryones"), (day("Release Day"), "NotEveryones")]);
+    check(
+        &auto(),
+        EVERYONE,
+        &[(day("Good Friday - Yara"), "NotEveryones"), (day("St. Patrick's Day"), "NotEveryones")],
+    );
     check(&auto(), EVERYONE, &[(day("Demo Day"), "NotEveryones"), (day("Christmas Day"), "everyone")]);
 }
 
@@ -99,6 +104,11 @@ fn duty_on_a_holiday_is_not_time_off() {
         ("Ann - holiday shift", "NotMarked"),
         ("Ann Holiday Duty", "NotMarked"),
         ("Ann PTO approval", "NotMarked"),
+        ("Good Friday - Ann", "NotMarked"),
+        ("Bank Holiday - Ann", "NotMarked"),
+        ("Ann Lee (Holiday Worked - 8 hours)", "Meeting"),
+        ("Ann Lee (Overtime - 4 hours)", "Meeting"),
+        ("Ann/Bob 1:1 - parental leave", "Meeting"),
         ("Ann jury duty", "Ann Lee"),
         ("Ann off sick", "Ann Lee"),
         ("Ann OOO, dentist", "Ann Lee"),
