@@ -11,7 +11,7 @@ use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
 use pd_domain::schedule::changes::NewOverride;
 use pd_domain::schedule::moves::moves;
-use pd_domain::schedule::{Schedule, Span, clip};
+use pd_domain::schedule::{Schedule, Shift, Span, clip};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::shift_import::{
@@ -28,6 +28,7 @@ use crate::routes::Routes;
 
 /// Overrides that are further from an import are not part of the same rota.
 const NEIGHBOR_DISTANCE_MAX: Duration = Duration::from_hours(90 * 24);
+const COVERS_SHOWN_MAX: usize = 10;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::IMPORT_SHIFTS, import)
@@ -53,7 +54,9 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         result.schedules.push(count_changes(old, new));
         let Some(range) = clip(range, future) else { continue };
         let old_shifts = old.map(|old| cx.state.resolve_schedule(old).shifts(range)).unwrap_or_default();
-        let moved = moves(&old_shifts, &after.resolve_schedule(new).shifts(range), range);
+        let new_shifts = after.resolve_schedule(new).shifts(range);
+        let moved = moves(&old_shifts, &new_shifts, range);
+        result.effect.warnings.extend(cover_warnings(&after, new, &new_shifts));
         result.effect.moves.extend(shift_changes(&cx.state, &after, new, &moved));
         assigned.extend(moved.iter().filter_map(|change| change.to));
         let checked = extend_to_neighbors(new, range, future);
@@ -73,6 +76,31 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         result.effect.applied = true;
     }
     Ok(One(result))
+}
+
+/// A row that repeats the rotation creates no override, so time off still applies to it.
+fn cover_warnings(state: &State, schedule: &Schedule, shifts: &[Shift]) -> Vec<String> {
+    let zone = Zone::named_or_utc(&schedule.time_zone);
+    let describe = |shift: &Shift| {
+        let absent = state.user_name(shift.on_call.instead_of?)?;
+        Some(format!(
+            "{absent} is on time off from {} to {}, so {} covers in {}; to keep {absent} on call, add an override",
+            zone.format(shift.span.start),
+            zone.format_with_zone(shift.span.end),
+            state.user_name(shift.on_call.user)?,
+            schedule.name
+        ))
+    };
+    let mut covers = shifts.iter().filter_map(describe);
+    let mut warnings: Vec<String> = covers.by_ref().take(COVERS_SHOWN_MAX).collect();
+    let more = covers.count();
+    if more > 0 {
+        warnings.push(format!(
+            "further shifts in {} that are covered because of time off: {more}",
+            schedule.name
+        ));
+    }
+    warnings
 }
 
 /// After a user has left, a first name in an old file silently fits their namesake.

@@ -257,7 +257,10 @@ fn a_rota_that_repeats_the_rotation_does_not_undo_time_off() {
     );
     let covered = shifts(&office, "primary");
     has(&covered, &["15T00 17T00 bob", "22T00 24T00 dan"]);
-    has(&office.run("pd import rota rota.csv"), &["nothing to do"]);
+    has(
+        &office.run("pd import rota rota.csv"),
+        &["nothing to do", "Dan is on time off from Tue 15 Jan", "so Bob covers"],
+    );
     assert_eq!(shifts(&office, "primary"), covered);
 }
 
