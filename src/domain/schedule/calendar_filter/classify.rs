@@ -191,7 +191,7 @@ fn is_leave(event: &CalendarEvent, title: &Title) -> bool {
         || (event.length == EventLength::Days && title.has(vocabulary::LEAVE_IF_ALL_DAY))
 }
 
-/// `Overtime` by itself is work, unlike `Overtime compensation`.
+/// `Overtime` is work, but `Overtime compensation` is leave.
 fn is_work(event: &CalendarEvent, title: &Title) -> bool {
     let is_one_on_one = event.title.split_whitespace().any(|word| word == "1:1");
     title.has(vocabulary::WORK) || title.has_segment(&["overtime"]) || is_one_on_one

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::title::words;
+use super::title::{mailbox_words, words};
 use crate::id::UserId;
 
 /// All users of the account.
@@ -16,7 +16,7 @@ impl Directory {
     /// Adds a user under their full name, their first name and the name in an address such as `ann.lee@example.org`.
     pub fn add(&mut self, user: UserId, name: &str, email: &str) {
         let name = words(name);
-        let mailbox = words(email.split('@').next().unwrap_or_default());
+        let mailbox = mailbox_words(email);
         for spelling in [&name[..], &mailbox[..], name.get(..1).unwrap_or_default()] {
             self.by_name.entry(key(spelling)).or_default().insert(user);
         }

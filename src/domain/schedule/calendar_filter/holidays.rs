@@ -2,7 +2,7 @@
 
 use pd_base::zone::Zone;
 
-use super::title::{Title, Word, is_capitalized, possible_names, words};
+use super::title::{Title, Word, is_capitalized, is_number, possible_names, words};
 use super::vocabulary::{self, Phrases};
 
 /// A title needs one of these to be the name of a well-known holiday.
@@ -98,8 +98,8 @@ pub(super) enum FeedKind {
 /// What a feed's events show about it, apart from their titles' resemblance to holidays.
 #[derive(Clone, Copy)]
 pub(super) struct FeedSigns {
-    /// Google marks the observances in its holiday feeds, in any language. A title such as `Halloween` is no such sign,
-    /// because teams add those to their own calendars.
+    /// Google marks the observances in its holiday feeds, in any language. A title such as `Halloween` proves nothing,
+    /// because teams add such days to their own calendars.
     pub(super) has_marked_observances: bool,
     pub(super) has_personal_leave: bool,
 }
@@ -111,7 +111,7 @@ impl FeedKind {
         let is_about = |phrases| vocabulary::contains(&publisher, phrases);
         let resembling = titles.iter().filter(|title| resembles_holiday(title)).count();
         let is_mostly_holidays = resembling * 2 > titles.len();
-        // `Holidays` may be where a British team enters its leave, and `US Holidays` may have days on which people work.
+        // The word `holidays` is not enough: a British team means its leave, and `US Holidays` may list working days.
         let says_public_holidays = is_about(HOLIDAY_PUBLISHERS);
         let says_leave = is_about(LEAVE_PUBLISHERS) || is_about(vocabulary::LEAVE);
         if (signs.has_marked_observances || says_public_holidays) && !says_leave && !signs.has_personal_leave
@@ -182,9 +182,9 @@ fn is_holiday_name<W: AsRef<str>>(mut words: &[W]) -> bool {
     let mut has_name = false;
     while let Some(first) = words.first() {
         let name = vocabulary::starts_with(words, NAMES);
-        let is_number = first.as_ref().starts_with(|first: char| first.is_ascii_digit());
-        let Some(length) =
-            name.or_else(|| vocabulary::starts_with(words, QUALIFIERS)).or(is_number.then_some(1))
+        let Some(length) = name
+            .or_else(|| vocabulary::starts_with(words, QUALIFIERS))
+            .or(is_number(first.as_ref()).then_some(1))
         else {
             return false;
         };

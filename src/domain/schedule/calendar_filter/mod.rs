@@ -214,10 +214,7 @@ pub struct Decisions {
 
 /// Whether a title speaks of time off.
 pub fn is_leave_title(title: &str) -> bool {
-    let title = Title::parse(title);
-    [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]
-        .iter()
-        .any(|phrases| title.has(phrases))
+    title::has_leave(&Title::parse(title).words)
 }
 
 /// Decides each event of a feed for a calendar with these `users`. Names are looked up among all users in `directory`, so

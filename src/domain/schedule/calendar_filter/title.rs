@@ -98,12 +98,13 @@ impl Title {
     }
 }
 
-pub(super) fn has_leave(segment: &[Word]) -> bool {
-    (0..segment.len()).any(|start| leave_length(&segment[start..]).is_some())
+/// Whether the words include a phrase for leave or a holiday.
+pub(super) fn has_leave<W: AsRef<str>>(words: &[W]) -> bool {
+    (0..words.len()).any(|start| leave_length(&words[start..]).is_some())
 }
 
 /// The length of the phrase for leave or a holiday that the words start with.
-fn leave_length(words: &[Word]) -> Option<usize> {
+fn leave_length<W: AsRef<str>>(words: &[W]) -> Option<usize> {
     [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]
         .iter()
         .find_map(|phrases| vocabulary::starts_with(words, phrases))
@@ -118,8 +119,7 @@ pub(super) fn without_date(segment: &[Word]) -> &[Word] {
 
 /// Where a segment starts to speak of the person who stands in.
 pub(super) fn stand_in_position(segment: &[Word]) -> Option<usize> {
-    (0..segment.len())
-        .find(|start| vocabulary::starts_with(&segment[*start..], vocabulary::STAND_IN).is_some())
+    vocabulary::position(segment, vocabulary::STAND_IN)
 }
 
 /// Spells out the end of `Ann - AL` and `Ann (A/L)`.
@@ -171,11 +171,13 @@ fn is_date(segment: &[Word], position: usize) -> bool {
     if is_one_of(vocabulary::MONTHS, position) {
         return is_day(position + 1) || position.checked_sub(1).is_some_and(is_day);
     }
+    if !is_one_of(vocabulary::WEEKDAYS, position) {
+        return false;
+    }
     // In `Good Friday` and `Easter Monday`, the weekday belongs to a holiday's name.
-    let is_about_leave = [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY]
-        .iter()
-        .any(|phrases| vocabulary::contains(segment, phrases));
-    is_one_of(vocabulary::WEEKDAYS, position) && (is_about_leave || is_one_of(vocabulary::WEEKDAYS, 0))
+    is_one_of(vocabulary::WEEKDAYS, 0)
+        || vocabulary::contains(segment, vocabulary::LEAVE)
+        || vocabulary::contains(segment, vocabulary::LEAVE_IF_ALL_DAY)
 }
 
 /// In `Zed OOO / Bob`, the name before the leave is the absent person's, and the one after it is someone else's.
@@ -210,7 +212,12 @@ pub(super) fn words(text: &str) -> Vec<String> {
     split_words(text).into_iter().map(|word| word.normalized).collect()
 }
 
-fn is_number(word: &str) -> bool {
+/// The words before the `@` of an email address.
+pub(super) fn mailbox_words(email: &str) -> Vec<String> {
+    words(email.split('@').next().unwrap_or_default())
+}
+
+pub(super) fn is_number(word: &str) -> bool {
     word.starts_with(|first: char| first.is_ascii_digit())
 }
 

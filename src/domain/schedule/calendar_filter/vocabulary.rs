@@ -164,5 +164,10 @@ pub(super) fn starts_with<W: AsRef<str>>(words: &[W], phrases: Phrases) -> Optio
 }
 
 pub(super) fn contains<W: AsRef<str>>(words: &[W], phrases: Phrases) -> bool {
-    (0..words.len()).any(|start| starts_with(&words[start..], phrases).is_some())
+    position(words, phrases).is_some()
+}
+
+/// Where the first of these phrases starts.
+pub(super) fn position<W: AsRef<str>>(words: &[W], phrases: Phrases) -> Option<usize> {
+    (0..words.len()).find(|start| starts_with(&words[*start..], phrases).is_some())
 }

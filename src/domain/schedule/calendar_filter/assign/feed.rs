@@ -6,7 +6,7 @@ use super::{Assigner, ClassifiedEvent};
 use crate::schedule::calendar_filter::classify::is_observance;
 use crate::schedule::calendar_filter::holidays::{FeedKind, FeedSigns, resembles_holiday};
 use crate::schedule::calendar_filter::title::{self, Title};
-use crate::schedule::calendar_filter::{PeopleMode, TimeOffKind, vocabulary};
+use crate::schedule::calendar_filter::{PeopleMode, TimeOffKind};
 
 pub(super) struct Feed {
     pub(super) names_people: bool,
@@ -15,7 +15,7 @@ pub(super) struct Feed {
     pub(super) is_personal: bool,
     /// Whether some events say that they are leave, which suggests that the others are not.
     pub(super) has_leave: bool,
-    /// Whether a name by itself may mean something else than time off, such as a shift.
+    /// Whether a title with only a name may be a shift rather than time off.
     pub(super) has_doubtful_names: bool,
     /// The names that its leave events start with.
     pub(super) people_on_leave: BTreeSet<String>,
@@ -38,11 +38,8 @@ impl Assigner<'_> {
         };
         let leave = events.iter().filter(|event| event.is_leave());
         let has_leave = events.iter().any(|event| event.kind == Ok(TimeOffKind::Leave));
-        let publisher = title::words(self.publisher);
         let is_leave_feed = events.iter().any(|event| event.title.is_from_hr_tool())
-            || [vocabulary::LEAVE, vocabulary::LEAVE_IF_ALL_DAY, vocabulary::HOLIDAY]
-                .iter()
-                .any(|phrases| vocabulary::contains(&publisher, phrases));
+            || title::has_leave(&title::words(self.publisher));
         Feed {
             names_people,
             kind: FeedKind::of(self.publisher, &time_off, signs),

@@ -20,15 +20,14 @@ impl Assigner<'_> {
         }
         let names = self.names(classified);
         let users = self.named_users(classified, &names)?;
-        if !users.is_empty() && self.is_someone_elses_leave(classified, &names) {
-            return Err(IgnoreReason::NoName);
-        }
         if !users.is_empty() {
-            return if self.is_about_something_else(classified) {
-                Err(IgnoreReason::NotMarked)
-            } else {
-                Ok(users)
-            };
+            if self.is_someone_elses_leave(classified, &names) {
+                return Err(IgnoreReason::NoName);
+            }
+            if self.is_about_something_else(classified) {
+                return Err(IgnoreReason::NotMarked);
+            }
+            return Ok(users);
         }
         let stranger = names.iter().find(|name| self.is_stranger(classified, name, names_people));
         if let Some(stranger) = stranger {
@@ -111,7 +110,7 @@ impl Assigner<'_> {
     fn organizing_namesake<'e>(&self, classified: &ClassifiedEvent<'e>, name: &Name<'_>) -> Option<&'e str> {
         let [first_name] = name.words else { return None };
         let organizer = self.organizing_stranger(classified)?;
-        let mailbox = mailbox_words(organizer);
+        let mailbox = title::mailbox_words(organizer);
         let is_namesake = !name.users.is_empty()
             && mailbox.iter().any(|word| word == first_name.as_ref())
             && self.directory.named(&mailbox).is_empty();
@@ -232,13 +231,9 @@ impl Assigner<'_> {
 
 /// Whether the first word of a name starts like a word before the `@`.
 fn resembles_address(name: &[Word], email: &str) -> bool {
-    let mailbox = mailbox_words(email);
+    let mailbox = title::mailbox_words(email);
     let start = |word: &str| word.chars().take(3).collect::<String>();
     name.first().is_some_and(|first| mailbox.iter().any(|word| start(word) == start(first.as_ref())))
-}
-
-fn mailbox_words(email: &str) -> Vec<String> {
-    title::words(email.split('@').next().unwrap_or_default())
 }
 
 fn sole_attendee(event: &CalendarEvent) -> Option<&str> {
