@@ -22,6 +22,7 @@ pub(crate) mod preferences;
 pub(crate) mod reports;
 pub(crate) mod rotation;
 pub(crate) mod schedules;
+mod shift_import_warnings;
 pub(crate) mod shift_imports;
 pub(crate) mod team_channels;
 pub(crate) mod teams;

@@ -1,17 +1,15 @@
 //! `/shift_imports`: an addition of `pd`. Sets the shifts of several schedules with one command.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
 use pd_base::address;
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
 use pd_domain::desired::{Desired, DesiredSchedule, fold_name};
-use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
 use pd_domain::schedule::changes::NewOverride;
 use pd_domain::schedule::moves::moves;
-use pd_domain::schedule::{Schedule, Shift, Span, clip};
+use pd_domain::schedule::{Schedule, Span, clip};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::shift_import::{
@@ -19,16 +17,16 @@ use pd_wire::rest::shift_import::{
 };
 use pd_wire::rest::shifts::Effect;
 
+use super::shift_import_warnings::{
+    cover_warnings, extend_to_neighbors, former_namesake_warnings, kept_override_warning,
+    unused_schedule_warning,
+};
 use crate::as_code::shift_changes;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::id_of;
 use crate::rest::ranges::parse_time;
 use crate::routes::Routes;
-
-/// Overrides that are further from an import are not part of the same rota.
-const NEIGHBOR_DISTANCE_MAX: Duration = Duration::from_hours(90 * 24);
-const COVERS_SHOWN_MAX: usize = 10;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().add(endpoints::IMPORT_SHIFTS, import)
@@ -62,13 +60,7 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         let checked = extend_to_neighbors(new, range, future);
         result.effect.warnings.extend(cx.conflict_warnings(&after, new, &[checked])?);
         result.effect.warnings.extend(kept_override_warning(&after, new, range));
-        if after.policies.referrers(new.id).next().is_none() {
-            result.effect.warnings.push(format!(
-                "no escalation policy uses the schedule {}, so it pages nobody; add it to a policy, or import into \
-                 another schedule",
-                new.name
-            ));
-        }
+        result.effect.warnings.extend(unused_schedule_warning(&after, new));
     }
     result.effect.warnings.extend(former_namesake_warnings(&after, &assigned));
     if !cx.query.flag("dry_run")? {
@@ -76,74 +68,6 @@ async fn import(mut cx: RequestContext, One(request): One<ShiftImportCreate>) ->
         result.effect.applied = true;
     }
     Ok(One(result))
-}
-
-/// A row that repeats the rotation creates no override, so time off still applies to it.
-fn cover_warnings(state: &State, schedule: &Schedule, shifts: &[Shift]) -> Vec<String> {
-    let zone = Zone::named_or_utc(&schedule.time_zone);
-    let describe = |shift: &Shift| {
-        let absent = state.user_name(shift.on_call.instead_of?)?;
-        Some(format!(
-            "{absent} is on time off from {} to {}, so {} covers in {}; to keep {absent} on call, add an override",
-            zone.format(shift.span.start),
-            zone.format_with_zone(shift.span.end),
-            state.user_name(shift.on_call.user)?,
-            schedule.name
-        ))
-    };
-    let mut covers = shifts.iter().filter_map(describe);
-    let mut warnings: Vec<String> = covers.by_ref().take(COVERS_SHOWN_MAX).collect();
-    let more = covers.count();
-    if more > 0 {
-        warnings.push(format!(
-            "further shifts in {} that are covered because of time off: {more}",
-            schedule.name
-        ));
-    }
-    warnings
-}
-
-/// After a user has left, a first name in an old file silently fits their namesake.
-fn former_namesake_warnings(state: &State, assigned: &BTreeSet<UserId>) -> Vec<String> {
-    let first_name = |name: &str| name.split_whitespace().next().map(str::to_lowercase);
-    let deleted = state.sign_ins.keys().filter(|id| !state.users.contains_key(*id));
-    let former: BTreeMap<_, _> =
-        deleted.filter_map(|id| state.user_name(*id)).map(|name| (first_name(name), name)).collect();
-    let mut warnings = Vec::new();
-    for user in assigned.iter().filter_map(|id| state.users.get(id)) {
-        if let Some(namesake) = former.get(&first_name(&user.name)) {
-            warnings.push(format!(
-                "{} has the same first name as {namesake}, who was offboarded or deleted; check whom the file means",
-                user.name
-            ));
-        }
-    }
-    warnings
-}
-
-/// Deleting a file's last row does not remove its shift, because the range then ends before it.
-fn kept_override_warning(state: &State, schedule: &Schedule, range: Span) -> Option<String> {
-    let next = schedule.overrides.iter().find(|entry| entry.span().contains(range.end))?;
-    Some(format!(
-        "the import into {} ends on {}; the later overrides are kept, starting with {}'s",
-        schedule.name,
-        Zone::named_or_utc(&schedule.time_zone).format_with_zone(range.end),
-        state.users.get(&next.user)?.name
-    ))
-}
-
-/// Extends the range to the overrides before and after it, so that a gap between two imported files is reported too.
-fn extend_to_neighbors(schedule: &Schedule, range: Span, future: Span) -> Span {
-    let nearby =
-        Span { start: range.start.minus(NEIGHBOR_DISTANCE_MAX), end: range.end.plus(NEIGHBOR_DISTANCE_MAX) };
-    let nearby = nearby.intersection(future);
-    let spans = || schedule.overrides.iter().filter_map(|entry| clip(entry.span(), nearby));
-    let previous_end = spans().filter(|span| span.start < range.start).map(|span| span.end).max();
-    let next_start = spans().filter(|span| span.end > range.end).map(|span| span.start).min();
-    Span {
-        start: previous_end.map_or(range.start, |end| end.min(range.start)),
-        end: next_start.map_or(range.end, |start| start.max(range.end)),
-    }
 }
 
 fn check_size(request: &ShiftImportCreate) -> Result<(), Error> {
