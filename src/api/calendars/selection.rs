@@ -109,7 +109,7 @@ impl Selection {
             ..stored.clone()
         };
         let is_reassigned = |(event, decision): &(&FileEvent, &Decision)| {
-            // An event that was everyone's was also that of the first user whom it no longer applies to.
+            // To tell whether an event applied to everyone, it is enough to check one user that it does not apply to now.
             let witness = match decision {
                 Decision::Users(_, users) => stored.users.iter().find(|user| !users.contains(user)),
                 Decision::Ignored(IgnoreReason::Canceled | IgnoreReason::Tentative)

@@ -256,7 +256,7 @@ fn instant(time: LocalTime, zone: &Zone) -> Timestamp {
     time.offset.and_then(Zone::fixed).as_ref().unwrap_or(zone).instant(time.civil)
 }
 
-/// The email address decides who is on call, so a row whose name was changed but not its address must not pass.
+/// The email address decides who is on call, so a row whose name and address belong to different users is rejected.
 fn check_agreement(people: &PersonColumn, row: &Row, builder: &Builder<'_>) -> Result<(), (usize, String)> {
     let (person, person_column) = people.read(row);
     let display_name = person.split_once('<').map(|(name, _)| (name.trim().to_owned(), person_column));

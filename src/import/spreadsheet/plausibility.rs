@@ -143,13 +143,16 @@ pub(super) fn check_stray_row(cells: &[Covered], now: Timestamp, problems: &mut 
             Covered { start, end, ..row[0] }
         })
         .collect();
+    if rows.is_sorted_by_key(|row| row.start) {
+        return;
+    }
     let earliest = (0..rows.len()).min_by_key(|index| rows[*index].start);
     let latest = (0..rows.len()).max_by_key(|index| rows[*index].start);
     for index in earliest.into_iter().chain(latest) {
         let mut others = rows.clone();
         let row = others.remove(index);
         let [first, _, .., last] = others[..] else { return };
-        if rows.is_sorted_by_key(|row| row.start) || !others.is_sorted_by_key(|other| other.start) {
+        if !others.is_sorted_by_key(|other| other.start) {
             continue;
         }
         // Past shifts never change, so only upcoming time counts.

@@ -168,7 +168,6 @@ fn influence(
     stated: Stated,
     builder: &Builder<'_>,
 ) -> Option<(&'static str, Option<&'static str>)> {
-    let any = |fits: &dyn Fn(&str) -> bool| values.iter().any(|value| fits(value));
     let has_exact_times = stated.start_time && stated.end_time;
     // Ticket numbers and amounts can be read as times too.
     let is_time = |value: &str| {
@@ -200,7 +199,8 @@ fn influence(
         Some(("people", None))
     } else if is_mixed && most(values, |value| builder.is_schedule_name(value)) {
         Some(("the names of schedules", Some("schedule")))
-    } else if any(&|value| INACTIVE.contains(&fold(value).as_str())) || (is_mixed && has_word(header, &FLAGS))
+    } else if values.iter().any(|value| INACTIVE.contains(&fold(value).as_str()))
+        || (is_mixed && has_word(header, &FLAGS))
     {
         Some(("whether a row counts", None))
     } else {
