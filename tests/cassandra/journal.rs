@@ -6,7 +6,7 @@ use pd_store::journal::{
     AppendResult, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq,
 };
 
-use crate::store::{OnCluster, another_session, journal, namespace, store};
+use crate::store::{OnCluster, access, another_session, journal, namespace, store};
 use pd_kit::conformance::stores::{entry, fill, journal_name, read_all, retrying};
 
 /// One handle on the same journals for each of this many processes.
@@ -116,4 +116,28 @@ async fn a_process_that_knows_nothing_finds_the_end_of_a_long_journal() {
     for journal in &of {
         assert_eq!(journal.extent(&name).await, Ok(expected));
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_half_dropped_journal_that_ends_on_a_segment_boundary_has_an_extent() {
+    let cluster = store().await;
+    let shelf = namespace();
+    let name = journal_name("half-dropped");
+    let dropping = retrying(journal(&cluster, shelf).await);
+    let tail = dropping.close(&name).await.unwrap();
+    dropping.drop_closed(&name).await.unwrap();
+
+    // The state after the last segment is marked as dropped, but before the registry is.
+    let access = access(cluster.name());
+    let statement = format!(
+        "UPDATE {}.journals SET dropped = false WHERE shelf = {} AND log = '{name}' IF EXISTS",
+        access.url.keyspace, shelf.0
+    );
+    let session = pd_store::cassandra::connect(&access).await.unwrap();
+    session.query_unpaged(statement, ()).await.unwrap();
+
+    let other = retrying(journal(&another_session(&cluster).await, shelf).await);
+    assert_eq!(other.journals().await, Ok(vec![name.clone()]));
+    let extent = tokio::time::timeout(pd_kit::office::LIMIT, other.extent(&name)).await;
+    assert_eq!(extent, Ok(Ok(Extent { first: tail, next: tail, bytes: 0, closed: true })));
 }

@@ -15,7 +15,11 @@ impl CassandraJournalStore {
         loop {
             match self.end(log, first / SEGMENT_SLOTS).await? {
                 Some(SegmentEnd::Truncated) => first += SEGMENT_SLOTS,
-                Some(SegmentEnd::Dropped { tail }) => first = tail,
+                // The tail is in this same segment, so looking again would never end.
+                Some(SegmentEnd::Dropped { tail }) => {
+                    first = tail;
+                    break;
+                }
                 Some(SegmentEnd::Closed) | None => break,
             }
             if !first.is_multiple_of(SEGMENT_SLOTS) {
