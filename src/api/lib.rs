@@ -6,7 +6,7 @@
 //!
 //! It knows no sockets and no database, and has no rules of its own: it asks `domain`.
 //!
-//! Its layers, lowest first. A module imports only modules that are listed before it, as `tests/it/architecture.rs` checks.
+//! Its layers, lowest first. A module imports only modules that are listed before it, as `tests/source/architecture.rs` checks.
 //!
 //! 1. Foundations: `token_uses`, [`deps`] (what the process provides), `protocol` (errors, queries, links) and [`html`].
 //! 2. [`view`] converts the state into API objects and sentences.

@@ -1,7 +1,6 @@
 //! The integration tests that need only Rust and a C compiler. They share one binary, so that it is linked once.
 
 mod api;
-mod architecture;
 mod archive;
 mod cli;
 mod crash;
@@ -10,7 +9,6 @@ mod docs;
 mod e2e;
 mod golden;
 mod journal;
-mod limits;
 mod manual;
 mod moving_in;
 mod offline;

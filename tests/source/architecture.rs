@@ -1,13 +1,12 @@
 //! Holds what the manifests cannot: the borders inside crates, that the rules are pure, and how long a file may be.
 //!
 //! It reads text, so it cannot see through a re-export or a `super::` path.
-#![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::Path;
 
 use regex::Regex;
+
+use crate::{Source, sources};
 
 /// Borders that the manifests cannot draw: the files below a path may name, after a prefix, only these paths.
 const BORDERS: &[(&str, &str, &[&str])] = &[
@@ -113,12 +112,6 @@ const LONG: &[(&str, &str)] = &[
     ("src/domain/incident.rs", "a table: an incident and every kind of log entry"),
     ("src/domain/incidents/fact.rs", "a table: every fact and what it carries"),
 ];
-
-/// A source file: its path relative to the package, and its text.
-struct Source {
-    path: String,
-    text: String,
-}
 
 /// Rules that compare formats multiply the cases to test. New features are gated by `Operation::min_format` instead.
 #[test]
@@ -238,26 +231,6 @@ fn none(complaints: Vec<String>) {
 
 fn source(path: &str, text: &str) -> Source {
     Source { path: path.to_owned(), text: text.to_owned() }
-}
-
-/// All Rust files in `folder` and below, sorted by path.
-fn sources(folder: &str) -> Vec<Source> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut found = Vec::new();
-    let mut folders = vec![root.join(folder)];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                let name = path.strip_prefix(root).unwrap().to_str().unwrap();
-                found.push(source(name, &fs::read_to_string(&path).unwrap()));
-            }
-        }
-    }
-    found.sort_by(|a, b| a.path.cmp(&b.path));
-    found
 }
 
 /// The imports in `source` that cross one of the [`BORDERS`].

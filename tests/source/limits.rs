@@ -1,9 +1,9 @@
 //! Checks that `docs/reference/limits.md` matches the constants; `PD_UPDATE_LIMITS=1` writes its table.
-#![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
+
+use crate::repository;
 
 const REFUSED: &str = "rejected";
 
@@ -646,7 +646,7 @@ const ROWS: &[(&str, &[Row])] = &[
 
 #[test]
 fn the_page_about_limits_has_what_the_constants_say() {
-    let page = root().join("docs/reference/limits.md");
+    let page = repository().join("docs/reference/limits.md");
     let before = fs::read_to_string(&page).unwrap();
     let (head, _) = before.split_once("\n| what").expect("the page has the table");
     let mut text = format!("{head}\n| what | limit | beyond it |\n|---|---|---|\n");
@@ -679,13 +679,9 @@ fn values_are_read_as_the_compiler_does() {
     assert_eq!(read_constant(source, "YEAR").unwrap().0, 366 * 86_400);
 }
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
-}
-
 /// The value of a constant, formatted for people.
 fn display_value(file: &str, name: &str) -> String {
-    let source = fs::read_to_string(root().join(format!("src/{file}.rs"))).unwrap_or_default();
+    let source = fs::read_to_string(repository().join(format!("src/{file}.rs"))).unwrap_or_default();
     let (value, kind) =
         read_constant(&source, name).unwrap_or_else(|| panic!("src/{file}.rs has no constant {name}"));
     if kind == "Duration" {

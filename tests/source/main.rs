@@ -1,0 +1,40 @@
+//! Checks that read the source code as text. They depend on no crate of `pd`, so they run even if it does not compile.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod architecture;
+mod limits;
+mod serialized_names;
+
+use std::fs;
+use std::path::Path;
+
+struct Source {
+    /// Relative to the repository.
+    path: String,
+    text: String,
+}
+
+fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
+}
+
+/// All Rust files in `folder` and below, sorted by path.
+fn sources(folder: &str) -> Vec<Source> {
+    let mut found = Vec::new();
+    let mut folders = vec![repository().join(folder)];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(&folder).unwrap() {
+            let path = entry.unwrap().path();
+            if path.is_dir() {
+                folders.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                found.push(Source {
+                    path: path.strip_prefix(repository()).unwrap().to_str().unwrap().to_owned(),
+                    text: fs::read_to_string(&path).unwrap(),
+                });
+            }
+        }
+    }
+    found.sort_by(|a, b| a.path.cmp(&b.path));
+    found
+}
