@@ -16,7 +16,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Limited};
 use pd_base::clock::SystemClock;
 use pd_listener::{Listener, Socket};
-use pd_pipeline::door::EVENT_BYTES_MAX;
+use pd_senders::events_v2::EVENT_BYTES_MAX;
 use rusqlite::Connection;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;

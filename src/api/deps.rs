@@ -19,8 +19,6 @@ use pd_domain::notify;
 use pd_domain::user::Channel;
 use pd_pipeline::ingest::RejectReason;
 use pd_pipeline::keyring::Keyring;
-use pd_senders::inbound::Inbound;
-use pd_senders::inbound::mail::Replies;
 use pd_store::archive::Archive;
 use pd_store::journal;
 use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
@@ -32,6 +30,8 @@ use tokio::sync::watch;
 use url::Url;
 use uuid::Uuid;
 
+use crate::inbound::Inbound;
+use crate::inbound::mail::Replies;
 use crate::token_uses::TokenUses;
 
 #[derive(Clone)]

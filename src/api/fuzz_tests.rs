@@ -13,7 +13,6 @@ mod calendars {
     use pd_base::zone::Zone;
 
     use super::*;
-    use crate::calendars::ical_read;
 
     const FRAGMENTS: &[&str] = &[
         "\nBEGIN:VCALENDAR",
@@ -59,7 +58,7 @@ mod calendars {
         fn any_file_gives_sound_absences_or_an_error(text in text_from(FRAGMENTS)) {
             let zone = Zone::named_or_utc("Pacific/Apia");
             let now = Timestamp::from_millis(1_772_323_200_000);
-            if let Ok(file) = ical_read::read(&format!("BEGIN:VCALENDAR\nBEGIN:VEVENT{text}"), &zone, now) {
+            if let Ok(file) = pd_ical::read(&format!("BEGIN:VCALENDAR\nBEGIN:VEVENT{text}"), &zone, now) {
                 prop_assert!(file.spans(&zone).iter().all(|span| span.start < span.end));
             }
         }

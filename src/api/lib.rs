@@ -8,15 +8,14 @@
 //!
 //! Its layers, lowest first. A module imports only modules that are listed before it, as `tests/source/architecture.rs` checks.
 //!
-//! 1. Foundations: `token_uses`, [`deps`] (what the process provides), `protocol` (errors, queries, links) and [`html`].
+//! 1. Foundations: `token_uses`, [`inbound`] (alert sources), [`deps`] (what the process provides), `protocol` (errors, queries, links) and [`html`].
 //! 2. [`view`] converts the state into API objects and sentences.
 //! 3. [`rest`] has the request context and the middleware, and [`routes`] binds endpoints to handlers.
-//! 4. Handlers, grouped as `pd --help` groups commands: `as_code`, `compat`, `incidents`, `services`, `catalog`,
+//! 4. Handlers, grouped as `pd --help` groups commands: `compat`, `incidents`, `services`, `catalog`,
 //!    `configuration`, `calendars`, `sign_in`, `on_call`, `answers`, `server` and `stream`.
 //! 5. This file assembles the router. The web app, `pd-app`, adds its pages to it.
 
 pub mod answers;
-mod as_code;
 mod calendars;
 mod catalog;
 mod compat;
@@ -25,6 +24,7 @@ pub mod deps;
 #[cfg(test)]
 mod fuzz_tests;
 pub mod html;
+pub mod inbound;
 pub mod incidents;
 pub mod on_call;
 mod protocol;
@@ -52,7 +52,6 @@ use self::deps::Deps;
 use self::routes::Routes;
 pub use crate::calendars::by_url::read_calendars;
 use crate::calendars::feeds;
-pub use crate::calendars::ical_read::shifts::{ShiftEvent, read_shift_events};
 use crate::configuration::{audit, tokens};
 use crate::incidents::{explanation, incident_page, message_preview, undo};
 pub use crate::on_call::weekly_report::send_weekly_reports;

@@ -42,3 +42,8 @@ impl fmt::Debug for SealedKey {
         f.write_str("SealedKey(…)")
     }
 }
+
+/// Computes [`Sealed::fingerprint`], to look up sealed text without opening it.
+pub trait Fingerprinter: Sync {
+    fn fingerprint(&self, plain: &str) -> Arc<str>;
+}

@@ -63,3 +63,12 @@ impl Incident {
         worst.map(|(_, severity)| severity)
     }
 }
+
+/// The built-in priorities: name, what it means, colour.
+pub const PRIORITIES: [(&str, &str, &str); 5] = [
+    ("P1", "Critical: drop everything until it is fixed", "a8171c"),
+    ("P2", "Customers are affected", "eb6016"),
+    ("P3", "Customers may be affected soon", "f9b406"),
+    ("P4", "Minor inconvenience", "555555"),
+    ("P5", "Informational", "555555"),
+];

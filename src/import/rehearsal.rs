@@ -4,7 +4,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use pd_api::configuration::sandbox::Sandbox;
+use pd_as_code::sandbox::Sandbox;
 use pd_base::time::Timestamp;
 use pd_domain::id::ObjectId;
 use pd_domain::schedule::{Override, Span, join_by_user};

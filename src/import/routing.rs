@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_api::configuration::sandbox::Sandbox;
+use pd_as_code::sandbox::Sandbox;
 use pd_base::integration::IntegrationKind;
 use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;

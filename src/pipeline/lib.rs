@@ -1,6 +1,6 @@
 //! The way of an event, from its acceptance to a message that is ready to be sent, and the jobs that keep this running.
 //!
-//! It knows no provider, no sender's format but Events v2, and no REST. It uses stores through their traits.
+//! It knows no notification provider and no REST, and accepts only Events API v2. It uses stores through their traits.
 //!
 //! Reading order: [`door`] and [`ingest`]; [`stage`], the loop in which [`incidents`] and [`notify`] run, which do not
 //! know each other; [`purge`] with [`pacer`]; [`overload`]; [`buffer`] with [`outage`]; [`self_monitor`] and [`drill`].

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use pd_base::time::Timestamp;
 use pd_domain::event::{EventAction, Severity};
 use pd_domain::sender_order::SenderOrder;
-use pd_pipeline::door::lenient;
 use serde_json::Value;
 
 use super::json::{first_text, links, pick, text};
 use super::translation::Group;
 use super::{NewEvent, Translation};
+use crate::events_v2::lenient;
 
 /// Labels that say what is affected, the best first.
 const SOURCES: [&str; 10] =

@@ -9,13 +9,13 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use pd_base::time::Timestamp;
 use pd_domain::event::EventAction;
 use pd_domain::sender_order::SenderOrder;
-use pd_pipeline::door::lenient::UsualFields;
 use regex::Regex;
 use serde_json::Value;
 use url::{Url, form_urlencoded};
 
 use super::json::{first_text, items, parse_any, pick, text};
 use super::{NewEvent, Translation, generic};
+use crate::events_v2::lenient::UsualFields;
 
 const CLIENT: &str = "CloudWatch";
 /// SNS takes no longer ones.
@@ -34,12 +34,12 @@ static AMAZON: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Whether it claims to come from SNS.
-pub(crate) fn is_sns(body: &Value) -> bool {
+pub fn is_sns(body: &Value) -> bool {
     body["TopicArn"].is_string() && body["Type"].is_string()
 }
 
 /// The URL, if it is one of SNS itself.
-pub(crate) fn amazon_url(given: &Value) -> Option<Url> {
+pub fn amazon_url(given: &Value) -> Option<Url> {
     let url = Url::parse(given.as_str()?).ok()?;
     let is_plain = url.scheme() == "https"
         && url.port().is_none()
@@ -49,7 +49,7 @@ pub(crate) fn amazon_url(given: &Value) -> Option<Url> {
 }
 
 /// Whether the owner of this public key has signed the message.
-pub(crate) fn is_signed(body: &Value, public_key: &[u8]) -> bool {
+pub fn is_signed(body: &Value, public_key: &[u8]) -> bool {
     let names: &[&str] = if body["Type"] == "Notification" {
         &["Message", "MessageId", "Subject", "Timestamp", "TopicArn", "Type"]
     } else {

@@ -2,11 +2,11 @@
 
 use pd_domain::event::Severity;
 use pd_domain::sender_order::SenderOrder;
-use pd_pipeline::door::lenient;
 use serde_json::Value;
 
 use super::json::{first_text, links, pick, text};
 use super::{NewEvent, Translation};
+use crate::events_v2::lenient;
 
 /// What to paste into Datadog.
 pub(super) const PAYLOAD: &str = r#"{"alert_cycle_key": "$ALERT_CYCLE_KEY", "aggreg_key": "$AGGREG_KEY", "alert_transition": "$ALERT_TRANSITION",

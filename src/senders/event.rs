@@ -5,10 +5,11 @@ use pd_base::time::Timestamp;
 use pd_domain::directions::Directions;
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, Severity, ellipsis};
 use pd_domain::sender_order::SenderOrder;
-use pd_pipeline::door::lenient;
 use pd_wire::event::{Enqueue, Image, Link, Payload, Text};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
+
+use crate::events_v2::lenient;
 
 /// Maximum size of the events of one request, which must fit into one entry.
 pub(super) const REQUEST_BYTES_MAX: usize = 900 << 10;

@@ -1,11 +1,11 @@
 //! Any other webhook: its fields are found by their usual names.
 
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
-use pd_pipeline::door::lenient::{self, UsualFields};
 use serde_json::{Map, Value};
 
 use super::json::{items, text};
 use super::{NewEvent, Translation};
+use crate::events_v2::lenient::{self, UsualFields};
 
 pub(super) fn translate(body: &Value) -> Translation {
     Translation::of(items(body).iter().map(guess))

@@ -1,15 +1,16 @@
 //! Reads bodies whose fields may be missing, or of another type than their documents say.
 
 use pd_base::encoding;
-use pd_pipeline::door::lenient;
 use serde_json::{Map, Value, json};
 use url::form_urlencoded;
+
+use crate::events_v2::lenient;
 
 /// Further fields of a form are left out.
 const FIELDS_MAX: usize = 1_000;
 
 /// JSON, a form, a form with JSON in one field, or else a text as `message`.
-pub(crate) fn parse_any(body: &[u8], charset: Option<&str>) -> Value {
+pub fn parse_any(body: &[u8], charset: Option<&str>) -> Value {
     let structured =
         |body: &[u8]| lenient::parse(body, charset).ok().filter(|it| it.is_object() || it.is_array());
     if let Some(value) = structured(body) {
@@ -27,12 +28,12 @@ pub(crate) fn parse_any(body: &[u8], charset: Option<&str>) -> Value {
     field.and_then(|(field, _)| structured(field.as_bytes())).unwrap_or_else(|| json!({"message": whole}))
 }
 
-pub(crate) fn form(body: &[u8]) -> Value {
+pub fn form(body: &[u8]) -> Value {
     form_urlencoded::parse(body).take(FIELDS_MAX).collect()
 }
 
 /// Texts, numbers and truth values, trimmed; empty for anything else.
-pub(crate) fn text(value: &Value) -> String {
+pub fn text(value: &Value) -> String {
     match value {
         Value::String(text) => text.trim().to_owned(),
         Value::Number(_) | Value::Bool(_) => value.to_string(),
@@ -41,12 +42,12 @@ pub(crate) fn text(value: &Value) -> String {
 }
 
 /// The first that is not empty.
-pub(crate) fn first_text<'a>(values: impl IntoIterator<Item = &'a Value>) -> String {
+pub fn first_text<'a>(values: impl IntoIterator<Item = &'a Value>) -> String {
     values.into_iter().map(text).find(|it| !it.is_empty()).unwrap_or_default()
 }
 
 /// The items of a list; a single value counts as a list of one.
-pub(crate) fn items(value: &Value) -> &[Value] {
+pub fn items(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) => items,
         Value::Null => &[],

@@ -1,5 +1,5 @@
-//! Translates what senders send into events: a pure file for each sender, from its body to a `Translation`. [`inbound`]
-//! has their endpoints.
+//! Parses what alert sources send: [`events_v2`] is the native format, and each other source has a pure translator from
+//! its body to a [`Translation`]. Their endpoints are in `pd_api::inbound`.
 //!
 //! An alarm is never refused over a detail, so a body that is not what its integration expects is read like that of any
 //! webhook. Only what a sender says for certain merges, resolves or drops an alarm.
@@ -7,25 +7,25 @@
 //! It knows no store and no REST, and does not decide what becomes of an event.
 
 mod alertmanager;
-mod cloudwatch;
+pub mod cloudwatch;
 mod datadog;
 mod event;
+pub mod events_v2;
 mod generic;
 mod github;
 mod grafana;
 mod grafana_oncall;
-pub mod inbound;
 pub mod instructions;
-mod json;
+pub mod json;
 #[cfg(test)]
 mod kinds_tests;
 mod long_list;
 pub mod mail;
 pub mod opsgenie;
-mod pagerduty;
+pub mod pagerduty;
 mod preview;
 mod sentry;
-mod signature;
+pub mod signature;
 #[cfg(test)]
 mod size_tests;
 mod templates;
@@ -35,21 +35,22 @@ mod translation;
 mod uptime_kuma;
 mod zabbix;
 
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
 use serde_json::Value;
+
+use self::events_v2::lenient;
+use self::long_list::LongList;
+use self::templates::{Budget, Templates};
 
 pub use self::event::{NewEvent, encode_all};
 pub use self::grafana_oncall::as_grafana_oncall;
-use self::long_list::LongList;
-use self::templates::{Budget, Templates};
 pub use self::translation::Translation;
-use pd_base::integration::IntegrationKind;
-use pd_base::integration::settings::Settings;
-use pd_pipeline::door::lenient;
 
 /// The settings of an integration, checked and compiled.
 #[derive(Debug, Default)]
 pub struct Translator {
-    templates: Option<Templates>,
+    pub templates: Option<Templates>,
     mail: mail::Rules,
 }
 
@@ -69,7 +70,12 @@ impl Translator {
     }
 
     /// For a list of alerts that `json::parse_any` would turn into a text; `None` for any other body.
-    fn long_webhook(&self, kind: IntegrationKind, body: &[u8], charset: Option<&str>) -> Option<Translation> {
+    pub fn long_webhook(
+        &self,
+        kind: IntegrationKind,
+        body: &[u8],
+        charset: Option<&str>,
+    ) -> Option<Translation> {
         let text =
             lenient::has_too_many_values(body).then(|| pd_base::encoding::decode(body, charset).text)?;
         let path = self.templates.as_ref().map_or(vec!["alerts"], Templates::path);

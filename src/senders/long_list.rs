@@ -1,9 +1,10 @@
 //! Reads a body whose list of alerts has too many values to be parsed at once, a part at a time.
 
-use pd_pipeline::door::lenient::{self, VALUES_MAX};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use serde_json::value::RawValue;
+
+use crate::events_v2::lenient::{self, VALUES_MAX};
 
 /// So many bytes of items are parsed together: no value is shorter than two.
 const PART_BYTES: usize = 2 * VALUES_MAX;

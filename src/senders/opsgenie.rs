@@ -9,15 +9,15 @@ use pd_domain::directions::Directions;
 use pd_domain::event::{EventAction, Severity, ellipsis};
 use pd_domain::id::{IdKey, PriorityId};
 use pd_domain::service::Integration;
-use pd_pipeline::door::lenient;
 use serde_json::Value;
 
 use self::responders::Directory;
 use super::NewEvent;
 use super::json::{first_text, items, text};
+use crate::events_v2::lenient;
 
 /// P3 is the default, so it must page also where the urgency follows the severity.
-pub(crate) const PRIORITIES: [(&str, Severity); 5] = [
+pub const PRIORITIES: [(&str, Severity); 5] = [
     ("P1", Severity::Critical),
     ("P2", Severity::Error),
     ("P3", Severity::Error),
@@ -25,11 +25,11 @@ pub(crate) const PRIORITIES: [(&str, Severity); 5] = [
     ("P5", Severity::Info),
 ];
 /// Fields of an alert that are kept among its custom details, beside its own details.
-pub(crate) const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "priority"];
+pub const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "priority"];
 /// Put before the name of a detail that is one of these.
-pub(crate) const DETAIL_PREFIX: &str = "details.";
+pub const DETAIL_PREFIX: &str = "details.";
 
-pub(crate) const DEFAULT_PRIORITY: &str = "P3";
+pub const DEFAULT_PRIORITY: &str = "P3";
 /// The detail that lists an alert's teams, if it has several.
 pub const TEAMS_DETAIL: &str = "opsgenie_teams";
 const NOTE_CHARS_MAX: usize = 25_000;
@@ -79,12 +79,12 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
     )
 }
 
-pub(crate) fn priority(id_key: IdKey, name: &str) -> Option<PriorityId> {
+pub fn priority(id_key: IdKey, name: &str) -> Option<PriorityId> {
     let (n, _) = (0..).zip(PRIORITIES).find(|(_, (it, _))| it.eq_ignore_ascii_case(name))?;
     Some(id_key.priority(n))
 }
 
-pub(crate) fn note(text: &str) -> Arc<str> {
+pub fn note(text: &str) -> Arc<str> {
     ellipsis(text, NOTE_CHARS_MAX)
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn alert(body: &Value) -> NewEvent {
     }
 }
 
-pub(crate) fn details(body: &Value) -> impl Iterator<Item = (String, Value)> {
+pub fn details(body: &Value) -> impl Iterator<Item = (String, Value)> {
     body["details"].as_object().into_iter().flatten().map(|(name, value)| (detail_name(name), value.clone()))
 }
 
@@ -122,7 +122,7 @@ pub fn detail_name(name: &str) -> String {
 }
 
 /// Of a list, or of a text with commas; without empty ones.
-pub(crate) fn words(given: &Value) -> Vec<String> {
+pub fn words(given: &Value) -> Vec<String> {
     const WORDS_MAX: usize = 1_000;
     let all: Vec<String> = match given.as_str() {
         Some(text) => text.split(',').take(WORDS_MAX).map(|it| it.trim().to_owned()).collect(),

@@ -5,11 +5,11 @@ use pd_base::encoding::truncate_middle;
 use pd_base::time::Timestamp;
 use pd_domain::change_event::ChangeReport;
 use pd_domain::event::{EventAction, NAME_CHARS_MAX, SUMMARY_CHARS_MAX, Severity, ellipsis};
-use pd_pipeline::door::lenient;
 use serde_json::{Value, json};
 
 use super::NewEvent;
 use super::json::{first_text, is_url, items, pick, text};
+use crate::events_v2::lenient;
 
 /// Of a change event, which the state keeps.
 const CHANGE_DETAILS_MAX: usize = 2_000;
@@ -17,7 +17,7 @@ const CHANGE_LINKS_MAX: usize = 3;
 const URL_BYTES_MAX: usize = 1_000;
 
 /// An event of version 1 as one of version 2. What that version cannot say is filled in, and is no assumption.
-pub(crate) fn from_v1(old: &Value) -> Value {
+pub fn from_v1(old: &Value) -> Value {
     let details = &old["details"];
     let contexts = |kind: &str| {
         let found: Vec<_> = items(&old["contexts"]).iter().filter(|it| it["type"] == kind).collect();
@@ -44,7 +44,7 @@ pub(crate) fn from_v1(old: &Value) -> Value {
 ///
 /// # Errors
 /// Why it opens nothing.
-pub(crate) fn nagios(form: &Value) -> Result<NewEvent, String> {
+pub fn nagios(form: &Value) -> Result<NewEvent, String> {
     let field = |name: &str| text(&form[name]);
     let (host, service) = (field("HOSTNAME"), field("SERVICEDESC"));
     let (of, what, key) = if field("pd_nagios_object") == "host" || service.is_empty() {
@@ -96,7 +96,7 @@ pub(crate) fn nagios(form: &Value) -> Result<NewEvent, String> {
 }
 
 /// `None`: it has no summary.
-pub(crate) fn change(event: &Value) -> Option<ChangeReport> {
+pub fn change(event: &Value) -> Option<ChangeReport> {
     let payload = &event["payload"];
     let line = |value: &Value, max| Some(ellipsis(&one_line(&text(value)), max)).filter(|it| !it.is_empty());
     let link = |it: &Value| {

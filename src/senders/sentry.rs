@@ -1,10 +1,10 @@
 //! Webhooks of Sentry's internal integrations: issue, metric and activity alerts, and changes of issues.
 
-use pd_pipeline::door::lenient;
 use serde_json::Value;
 
 use super::json::{first_text, links, pick, text};
 use super::{NewEvent, Translation};
+use crate::events_v2::lenient;
 
 const CLIENT: &str = "Sentry";
 

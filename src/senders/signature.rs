@@ -14,12 +14,7 @@ const AGE_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// # Errors
 /// Why the request does not prove its origin.
-pub(crate) fn check(
-    secret: &[u8],
-    headers: &HeaderMap,
-    body: &[u8],
-    now: Timestamp,
-) -> Result<(), &'static str> {
+pub fn check(secret: &[u8], headers: &HeaderMap, body: &[u8], now: Timestamp) -> Result<(), &'static str> {
     let header = |name: &str| headers.get(name)?.to_str().ok().map(str::trim);
     let given = HEADERS
         .into_iter()

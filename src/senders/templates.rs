@@ -6,13 +6,13 @@ use pd_base::integration::settings;
 use pd_domain::event::EventAction;
 use pd_domain::expression::{Condition, Fields, InvalidExpression, Template};
 use pd_domain::sender_order::SenderOrder;
-use pd_pipeline::door::lenient;
 use regex::Regex;
 use serde_json::Value;
 
 use super::generic::{finish, usual};
 use super::json::{is_url, items};
 use super::{NewEvent, Translation};
+use crate::events_v2::lenient;
 
 /// What the templates may read for all alerts of one request.
 const READ_BYTES_MAX: usize = 16 << 20;
@@ -32,7 +32,7 @@ pub(super) struct Budget {
 type Setter = fn(&mut NewEvent, String);
 
 #[derive(Debug)]
-pub(super) struct Templates {
+pub struct Templates {
     each: Option<String>,
     ignore_if: Option<Condition>,
     resolve_if: Option<Condition>,

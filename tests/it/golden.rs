@@ -20,6 +20,7 @@ use pd_domain::notice::Notice;
 use pd_domain::notify;
 use pd_pipeline::door::{self, DoorRegistration};
 use pd_pipeline::stage::{Body, FORMAT};
+use pd_senders::events_v2;
 use pd_store::journal::{Entry, JournalName, Seq};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -271,7 +272,7 @@ fn doors_are_read() {
     assert_eq!(events.len(), 6);
     for event in &events {
         assert_eq!(event.head.len, event.body.len());
-        door::read(event.body, None, event.head.routing_key.is_some()).unwrap();
+        events_v2::read(event.body, None, event.head.routing_key.is_some()).unwrap();
     }
     let mut again = Vec::new();
     for event in &events {

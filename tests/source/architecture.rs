@@ -49,6 +49,7 @@ const BORDERS: &[(&str, &str, &[&str])] = &[
 const API_LAYERS: &[&str] = &[
     // What handlers build on.
     "token_uses",
+    "inbound",
     "deps",
     "protocol",
     "html",
@@ -56,7 +57,6 @@ const API_LAYERS: &[&str] = &[
     "rest",
     "routes",
     // The handlers.
-    "as_code",
     "compat",
     "incidents",
     "services",

@@ -16,20 +16,20 @@ const ROWS: &[(&str, &[Row])] = &[
         &[
             (
                 "event size",
-                "pipeline/door/record",
+                "senders/events_v2/mod",
                 "EVENT_BYTES_MAX",
                 "long text is truncated in the middle and marked",
             ),
-            ("event request body", "pipeline/door/record", "EVENT_BYTES_READ", "rejected with 413"),
+            ("event request body", "senders/events_v2/mod", "EVENT_BYTES_READ", "rejected with 413"),
             (
                 "event nesting depth",
-                "pipeline/door/flat",
+                "senders/events_v2/flat",
                 "NESTED_MAX",
                 "deeper values are converted to text",
             ),
             (
                 "dedup key length",
-                "pipeline/door/event",
+                "senders/events_v2/event",
                 "DEDUP_KEY_CHARS_MAX",
                 "shortened; distinct keys stay distinct",
             ),
@@ -60,7 +60,7 @@ const ROWS: &[(&str, &[Row])] = &[
             ),
             (
                 "values parsed at once from a payload",
-                "pipeline/door/lenient",
+                "senders/events_v2/lenient",
                 "VALUES_MAX",
                 "alert lists up to this length are parsed in chunks; anything else is truncated",
             ),
@@ -72,7 +72,7 @@ const ROWS: &[(&str, &[Row])] = &[
             ),
             (
                 "queue time for a large webhook",
-                "senders/inbound/computing",
+                "api/inbound/computing",
                 "TURN_TIMEOUT",
                 "503; the client must retry",
             ),
@@ -123,7 +123,7 @@ const ROWS: &[(&str, &[Row])] = &[
             ("MIME parts per email", "senders/mail/collector", "PARTS_MAX", "the rest are skipped"),
             (
                 "recipients per email",
-                "senders/inbound/mail",
+                "api/inbound/mail",
                 "RECIPIENTS_MAX",
                 "452; the client resends to the others",
             ),
@@ -270,12 +270,7 @@ const ROWS: &[(&str, &[Row])] = &[
                 "CALENDARS_PER_USER_MAX",
                 REFUSED,
             ),
-            (
-                "lines per calendar event",
-                "api/calendars/ical_read/lines",
-                "LINES_MAX",
-                "the event is skipped and reported",
-            ),
+            ("lines per calendar event", "ical/lines", "LINES_MAX", "the event is skipped and reported"),
             (
                 "events per calendar",
                 "domain/schedule/changes",

@@ -4,10 +4,10 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use pd_domain::answer::{Done, Effect, Refusal, Said, Words, own_words};
 use pd_pipeline::ingest::RejectReason;
-use pd_senders::inbound::mail::Replies;
 
 use super::reply::{INVALID_TOKEN, nothing_done};
 use crate::deps::Deps;
+use crate::inbound::mail::Replies;
 
 impl Replies for Deps {
     fn answer<'a>(

@@ -8,8 +8,8 @@ use pd_base::{address, encoding};
 use pd_domain::command::{Actor, Operation};
 use pd_domain::schedule::calendar_absences::USERS_MAX;
 use pd_domain::schedule::{Calendar, CalendarUrl, ReadingDetails, Span};
+use pd_ical::FileAbsences;
 
-use super::ical_read::{self, FileAbsences};
 use super::selection::{self, Audience, Selection};
 use crate::deps::Deps;
 use crate::rest::error::Error;
@@ -143,7 +143,7 @@ async fn absences(
     let read = tokio::task::spawn_blocking(move || {
         if !state.has_format_7() {
             let zone = audience.first_zone(&state);
-            let file = ical_read::read(&text, &zone, now)?;
+            let file = pd_ical::read(&text, &zone, now)?;
             require_complete(&file)?;
             let mut absences = file.spans(&zone);
             selection::keep_earliest(&mut absences);

@@ -5,7 +5,6 @@ pub(crate) mod feeds;
 pub(crate) mod findings;
 pub(crate) mod ical;
 pub(crate) mod ical_import;
-pub(crate) mod ical_read;
 mod options;
 mod report;
 mod selection;

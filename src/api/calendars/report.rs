@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use pd_domain::id::UserId;
 use pd_domain::schedule::calendar_filter::{Decision, IgnoreReason, TimeOffKind};
+use pd_ical::{FileEvent, SKIPPED_MAX};
 use pd_wire::rest::feed as wire;
 
-use super::ical_read::{FileEvent, SKIPPED_MAX};
 use super::selection::{Audience, Selection};
 use crate::view::View;
 

@@ -11,9 +11,8 @@ use pd_domain::schedule::calendar_absences::{self, USER_ABSENCES_MAX, UserAbsenc
 use pd_domain::schedule::calendar_filter::{CalendarFilter, Decision, Directory, IgnoreReason, decide};
 use pd_domain::schedule::changes::ABSENCES_MAX;
 use pd_domain::schedule::{Calendar, Span};
+use pd_ical::{FileAbsences, FileEvent};
 use pd_pipeline::keyring::Keyring;
-
-use super::ical_read::{self, FileAbsences, FileEvent};
 
 /// Who a feed is read for, and how.
 #[derive(Clone, Debug)]
@@ -71,12 +70,12 @@ impl Selection {
             directory.add(user.id, &user.name, &keyring.open(&user.key, &user.email).unwrap_or_default());
         }
         let zone = audience.first_zone(state);
-        let content = ical_read::content(text, &zone, now);
+        let content = pd_ical::content(text, &zone, now);
         let filter = audience.filter.clone().unwrap_or_else(CalendarFilter::unfiltered);
         let decisions = decide(&content, &filter, &directory, &audience.users);
         let selected: Vec<bool> =
             decisions.events.iter().map(|decision| !matches!(decision, Decision::Ignored(_))).collect();
-        let file = ical_read::read_selected(text, &zone, now, &selected)?;
+        let file = pd_ical::read_selected(text, &zone, now, &selected)?;
         let doubtful_events = audience.filter.is_none().then(|| {
             let automatic = decide(&content, &CalendarFilter::default(), &directory, &audience.users).events;
             let counted = file.events.iter().filter(|event| selected[event.index] && event.problem.is_none());

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pd_as_code::orchestration;
 use pd_domain::command::{Operation, ServiceChange};
 use pd_domain::id::PriorityId;
 use pd_domain::orchestration::START;
@@ -14,7 +15,6 @@ use pd_wire::rest::orchestration::{
     OrchestrationStatus, OrchestrationWarning, UpdatedOrchestration,
 };
 
-use crate::as_code::orchestration;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::routes::Routes;

@@ -2,12 +2,12 @@
 
 pub(crate) mod audit;
 mod deletion_check;
-pub mod sandbox;
 pub mod tokens;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use pd_as_code::{ConfigContext, DesiredConfig, Unmanaged, export_marked};
 use pd_base::time::Timestamp;
 use pd_domain::command::{CommandOutput, Operation, Rejection};
 use pd_domain::desired::{Deletion, Desired, fold_name};
@@ -16,13 +16,11 @@ use pd_domain::incident::Agent;
 use pd_domain::incidents::decide::{dry_run_configuration, keeps_administrator};
 use pd_domain::incidents::state::State;
 use pd_domain::team::Team;
-use pd_wire::configuration::Configuration;
-use pd_wire::configuration::{Apply, Change, Field, Plan, Rename, UnmanagedObject};
+use pd_wire::configuration::{Apply, Change, Configuration, Field, Plan, Rename, UnmanagedObject};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use serde::Serialize;
 
-use crate::as_code::{self, ConfigContext, DesiredConfig, Unmanaged, export_marked};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::routes::Routes;
@@ -55,7 +53,7 @@ async fn export(cx: RequestContext) -> Reply<One<Configuration>> {
     let priorities = priorities(&cx)?;
     let now = cx.deps().clock.now();
     let viewer = cx.view()?.viewer;
-    Ok(One(as_code::export(config_context(&cx, &cx.state, &priorities, now), &viewer)))
+    Ok(One(pd_as_code::export(config_context(&cx, &cx.state, &priorities, now), &viewer)))
 }
 
 /// Plans the changes, and applies them unless it is a dry run.
@@ -108,7 +106,7 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
     let (start, renaming) =
         try_changes(cx, (*cx.state).clone(), Vec::from_iter(renaming), &["name".to_owned()], now).await?;
     let before = config_context(cx, &start, &priorities, now);
-    let read = as_code::read(before, configuration).map_err(invalid_configuration)?;
+    let read = pd_as_code::read(before, configuration).map_err(invalid_configuration)?;
     let DesiredConfig {
         desired: mut wanted,
         names: mut called,
@@ -134,9 +132,9 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
     })?;
     let after = ConfigContext { state: &state, ..before };
     let mut changes = Vec::from_iter(renamed);
-    changes.extend(as_code::changes(&export_marked(before, &drawn), &export_marked(after, &drawn)));
+    changes.extend(pd_as_code::changes(&export_marked(before, &drawn), &export_marked(after, &drawn)));
     tokio::task::yield_now().await;
-    let effects = as_code::effects(&cx.state, after);
+    let effects = pd_as_code::effects(&cx.state, after);
     notes.extend(effects.notes);
     for (id, spans) in &effects.changed {
         if let Some(schedule) = state.schedules.get(id) {
@@ -149,7 +147,7 @@ async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
         .into_iter()
         .map(|it| UnmanagedObject { kind: it.kind.to_owned(), name: it.name.clone() })
         .collect();
-    let digest = as_code::digest(&changes);
+    let digest = pd_as_code::digest(&changes);
     let former_users = former_users(cx, &state);
     Ok(DryRun {
         plan: Plan { digest, applied: false, changes, effects: effects.moves, unnamed, notes, former_users },

@@ -3,11 +3,9 @@
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::{Alert, StoredEvent};
-use pd_pipeline::door::EventSizeLimit;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
-use pd_wire::rest::event as wire;
-use pd_wire::rest::event::Which;
+use pd_senders::events_v2::EventSizeLimit;
+use pd_wire::rest::envelope::{One, Paged};
+use pd_wire::rest::event::{self as wire, Which};
 use pd_wire::rest::incident::Incident;
 
 use super::LoadedIncident;

@@ -1,5 +1,6 @@
 //! Tries a command on a copy of the state, and says what it does to shifts.
 
+use pd_as_code::shift_changes;
 use pd_domain::command::{Command, Operation};
 use pd_domain::incidents::decide::dry_run_command;
 use pd_domain::incidents::moved_shifts::{long_stretches, moved_shifts};
@@ -7,7 +8,6 @@ use pd_domain::incidents::state::State;
 use pd_domain::schedule::absence::merge_spans;
 use pd_wire::rest::shifts::Effect;
 
-use crate::as_code::shift_changes;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 

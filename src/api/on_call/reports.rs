@@ -17,7 +17,6 @@ use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::report::{NoiseRow, PersonRow, Rating, Report, ServiceRow, WorkingTimes};
 
-use crate::calendars::ical_read;
 use crate::incidents::history;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
@@ -148,14 +147,14 @@ async fn holidays(given: &[String], range: Span, notes: &mut Vec<String>) -> Res
     let (utc, mut days) = (Zone::utc(), BTreeSet::new());
     // Users' days begin before and after those of UTC.
     let range = Span { start: range.start.minus(2 * DAY), end: range.end.plus(2 * DAY) };
-    let mut work = ical_read::WORK;
+    let mut work = pd_ical::WORK;
     for text in given {
         if let Ok(date) = text.trim().parse() {
             days.insert(date);
             continue;
         }
         tokio::task::yield_now().await;
-        let file = ical_read::read_within(text, &utc, range.start, &mut work)
+        let file = pd_ical::read_within(text, &utc, range.start, &mut work)
             .map_err(|error| Error::invalid(format!("holidays: {error}")))?;
         for span in file.spans(&utc).into_iter().filter_map(|span| clip(span, range)) {
             tokio::task::yield_now().await;

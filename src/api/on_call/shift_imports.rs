@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use pd_as_code::shift_changes;
 use pd_base::address;
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
@@ -21,7 +22,6 @@ use super::shift_import_warnings::{
     cover_warnings, extend_to_neighbors, former_namesake_warnings, kept_override_warning,
     unused_schedule_warning,
 };
-use crate::as_code::shift_changes;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::id_of;

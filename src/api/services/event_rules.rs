@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_as_code::replaced_fields;
 use pd_base::kind::Kind;
 use pd_domain::command::Operation;
 use pd_domain::event::Severity;
@@ -14,7 +15,6 @@ use pd_wire::rest::envelope::Many;
 use pd_wire::rest::event_rule::{EventRule, RuleActions, RuleCounts};
 use pd_wire::rest::reference::ReferenceInput;
 
-use crate::as_code::replaced_fields;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_of, variant_of};

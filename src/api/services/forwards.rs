@@ -1,5 +1,7 @@
 //! `/forwards`: an addition of `pd`.
 
+use pd_as_code::requested_forward;
+use pd_as_code::text::enum_name;
 use pd_base::kind::Kind;
 use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
@@ -7,12 +9,9 @@ use pd_domain::forward::Forward;
 use pd_domain::forward::queue::BACKLOG_AGE_MAX;
 use pd_domain::id::ObjectId;
 use pd_wire::endpoints;
-use pd_wire::rest::forward as wire;
-use pd_wire::rest::forward::ForwardSettings;
+use pd_wire::rest::forward::{self as wire, ForwardSettings};
 use pd_wire::rest::reference::Reference;
 
-use crate::as_code::requested_forward;
-use crate::as_code::text::enum_name;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::contains;

@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
+use pd_as_code::cron_of;
 use pd_domain::command::Operation;
 use pd_domain::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
 use pd_domain::id::{HeartbeatId, ServiceId};
 use pd_domain::service::RoutingKey;
 use pd_wire::endpoints;
-use pd_wire::rest::heartbeat as wire;
-use pd_wire::rest::heartbeat::HeartbeatUpdate;
+use pd_wire::rest::heartbeat::{self as wire, HeartbeatUpdate};
 use pd_wire::rest::reference::Reference;
 
-use crate::as_code::cron_of;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, timeout};

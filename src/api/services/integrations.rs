@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_as_code::checked_setup;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
@@ -13,12 +14,9 @@ use pd_domain::vendor::Vendor;
 use pd_senders::instructions::instructions;
 use pd_wire::endpoint::Ids;
 use pd_wire::endpoints;
-use pd_wire::rest::envelope::Many;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::integration as wire;
-use pd_wire::rest::integration::{IntegrationUpdate, KeyReplacement};
+use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::integration::{self as wire, IntegrationUpdate, KeyReplacement};
 
-use crate::as_code::checked_setup;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of};

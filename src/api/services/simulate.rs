@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::view::timeline_text;
 use pd_base::time::Timestamp;
 use pd_domain::analysis::simulation::{SimulatedMessage, SimulatedStep, Simulation, simulate as run};
+use pd_senders::events_v2::parse_sample;
 use pd_wire::endpoints;
 use pd_wire::rest::analysis as wire;
 use pd_wire::rest::envelope::One;
@@ -15,8 +15,7 @@ use super::route_trial;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::routes::Routes;
-use crate::view::View;
-use crate::view::analysis_text;
+use crate::view::{View, analysis_text, timeline_text};
 
 /// How far in the future the event may be.
 const AHEAD_MAX: Duration = Duration::from_secs(26 * 7 * 24 * 60 * 60);
@@ -32,7 +31,7 @@ pub(crate) fn routes() -> Routes {
 async fn simulate(cx: RequestContext, asked: wire::Simulate) -> Reply<One<wire::Simulation>> {
     let now = cx.deps().clock.now();
     let at = asked.at.as_deref().map(|text| time(text, now)).transpose()?.unwrap_or(now);
-    let event = route_trial::parse_event(&with_real_key(&cx.state, &asked.event), at)?;
+    let event = parse_sample(&with_real_key(&cx.state, &asked.event), at).map_err(Error::invalid_all)?;
     let Some(by) = cx.state.routing_keys.get(&event.routing_key).copied() else {
         return Err(Error::invalid("event.routing_key: Invalid routing key"));
     };

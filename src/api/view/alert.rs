@@ -3,7 +3,7 @@
 use pd_domain::event::Severity;
 use pd_domain::id::LongId;
 use pd_domain::incident::{Alert, HoldReason, Incident, StoredEvent};
-use pd_pipeline::door;
+use pd_senders::events_v2;
 use pd_wire::event::{Enqueue, Image, Link, Text};
 use pd_wire::rest::alert as wire;
 use pd_wire::rest::event::{StoredEvent as WireEvent, Which};
@@ -96,8 +96,10 @@ fn body(alert: &Alert, first: Option<&StoredEvent>) -> wire::AlertBody {
         Ok(said) => said,
         // Stored unchecked by an earlier release.
         Err(_) => {
-            anew =
-                door::read(kept.as_bytes(), None, true).ok().and_then(|(_, anew)| anew).unwrap_or_default();
+            anew = events_v2::read(kept.as_bytes(), None, true)
+                .ok()
+                .and_then(|(_, anew)| anew)
+                .unwrap_or_default();
             serde_json::from_slice(&anew).unwrap_or_default()
         }
     };

@@ -41,6 +41,7 @@ use pd_domain::schedule::Schedule;
 use pd_domain::service::{Integration, Service};
 use pd_domain::subscriber::Endpoint;
 use pd_domain::team::Team;
+use pd_domain::triage::PRIORITIES;
 use pd_domain::user::{Channel, User};
 use pd_pipeline::keyring::Keyring;
 use pd_wire::rest::priority::Priority;
@@ -94,15 +95,6 @@ impl Referable for PolicyId {
 impl Referable for ServiceId {
     type Object = Service;
 }
-
-/// The built-in priorities: name, what it means, colour.
-pub(crate) const PRIORITIES: [(&str, &str, &str); 5] = [
-    ("P1", "Critical: drop everything until it is fixed", "a8171c"),
-    ("P2", "Customers are affected", "eb6016"),
-    ("P3", "Customers may be affected soon", "f9b406"),
-    ("P4", "Minor inconvenience", "555555"),
-    ("P5", "Informational", "555555"),
-];
 
 impl<'a> View<'a> {
     /// `None` before the installation is set up.

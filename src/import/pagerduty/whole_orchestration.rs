@@ -1,6 +1,6 @@
 //! Imports a service orchestration unchanged, so that Terraform and other API clients can keep managing it.
 
-use pd_api::configuration::sandbox::accepts_orchestration;
+use pd_as_code::sandbox::accepts_orchestration;
 use pd_wire::configuration::Orchestration;
 use pd_wire::rest::orchestration::{OrchestrationActions, OrchestrationPathUpdate};
 use serde_json::Value;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use pd_api::{ShiftEvent, read_shift_events};
 use pd_base::encoding;
 use pd_base::zone::Zone;
 use pd_domain::schedule::calendar_filter::is_leave_title;
+use pd_ical::shifts::{ShiftEvent, read_shift_events};
 
 use super::fold;
 use super::problems::{Place, Problems, quote};

@@ -7,6 +7,7 @@ use pd_domain::incident::NotifyOutcome;
 use pd_domain::notify::NotificationId;
 use pd_domain::outage::{OutagePage, PageItem};
 use pd_domain::schedule::Span;
+use pd_senders::events_v2;
 use pd_store::journal::{Entry, Error, JournalName, JournalStore, ReadResult, Seq};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -171,7 +172,7 @@ impl Log {
         let bodies: usize = records.iter().map(|record| record.body.len()).sum();
         let head_bytes = (entry.body.len() - bodies).div_ceil(records.len().max(1));
         for record in records {
-            let key = record.head.routing_key.or_else(|| door::guess_routing_key(record.body));
+            let key = record.head.routing_key.or_else(|| events_v2::guess_routing_key(record.body));
             self.shares
                 .add(key.map_or(SenderId::Unknown, SenderId::Known), (head_bytes + record.body.len()) as u64);
         }

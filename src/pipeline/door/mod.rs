@@ -4,26 +4,13 @@
 //! and how it came. Only an event that is not valid Events v2 is rewritten, so that every reader understands it. An
 //! entry of `door/<door>/commands` has a line of JSON for each command, and one of `door/index` a line for each door.
 
-mod event;
-mod flat;
 mod index;
-mod json;
-pub mod lenient;
-mod long;
-mod normalize;
 mod raw_events;
 mod record;
-mod size_limit;
-mod synonyms;
-#[cfg(test)]
-mod tests;
 
-pub(crate) use event::guess_routing_key;
-pub use event::{EventError, ParsedEvent, read};
 pub use index::DoorRegistration;
 pub use raw_events::{RawEvents, event_in_entry};
-pub use record::{EVENT_BYTES_MAX, EVENT_BYTES_READ, Head, PingHead, Record, encode, lines, records};
-pub use size_limit::{EventSizeLimit, SHORTENED_BYTES};
+pub use record::{Head, PingHead, Record, encode, lines, records};
 
 /// Format of the entries that this release writes into doors' journals.
 pub const FORMAT: u16 = 1;

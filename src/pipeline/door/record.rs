@@ -10,11 +10,6 @@ use pd_domain::service::RoutingKey;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// Maximum size of the body of a stored event: PagerDuty's 512 KB.
-pub const EVENT_BYTES_MAX: usize = 524_288;
-/// Maximum size of a body that is read: of those that are too long to store, the middle is left out.
-pub const EVENT_BYTES_READ: usize = 8 << 20;
-
 /// What a door knows of an event besides its body.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Head {

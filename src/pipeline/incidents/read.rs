@@ -8,6 +8,7 @@ use pd_domain::event::{DedupKey, Event, EventAddress, RawBody, ellipsis};
 use pd_domain::heartbeat::{DETAIL_CHARS_MAX, Ping};
 use pd_domain::incidents::input::{FailedTrigger, Input, Poison};
 use pd_domain::notify;
+use pd_senders::events_v2;
 use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
 use uuid::Uuid;
 
@@ -140,7 +141,7 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
             ..Poison::new(address, reason)
         })
     };
-    let (parsed, anew) = match door::read(record.body, None, head.routing_key.is_some()) {
+    let (parsed, anew) = match events_v2::read(record.body, None, head.routing_key.is_some()) {
         Ok(read) => read,
         // The door checked it by the same rules, so another release accepted it.
         Err(error) => return poison(head.routing_key, format!("cannot parse the event: {error}")),

@@ -14,11 +14,11 @@ use pd_domain::incident::{Alert, Incident};
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_domain::unapplied::{Reason, Unapplied};
+use pd_senders::events_v2::ParsedEvent;
 use pd_wire::rest::integration as wire;
 use uuid::Uuid;
 
 use super::{EventIntake, RejectReason, Tally, Written, buffered_header};
-use crate::door::ParsedEvent;
 
 pub(super) const VIA_EVENTS: &str = "events";
 pub(super) const VIA_HEARTBEAT: &str = "heartbeat";

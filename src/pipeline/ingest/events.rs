@@ -7,6 +7,7 @@ use bytes::Bytes;
 use pd_domain::event::{DedupKey, EventAction};
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
+use pd_senders::events_v2::{self, EventError, ParsedEvent, guess_routing_key};
 use pd_wire::event::EventResponse;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
@@ -14,7 +15,7 @@ use uuid::Uuid;
 
 use super::arrivals::{Arrivals, Origin, Stored, VIA_EVENTS};
 use super::{Admission, Deps, IngestError, Limits, Writer, Written};
-use crate::door::{self, EventError, Head, ParsedEvent, guess_routing_key};
+use crate::door::{self, Head};
 use crate::overload::SenderId;
 
 #[derive(Clone)]
@@ -131,10 +132,10 @@ impl EventIntake {
         let IncomingEvent { body, routing_key: given, charset, idempotency_key: sent_as } = event;
         // Before parsing, so that a refusal costs nothing. The parsed key decides for whom the event counts.
         let hint = given.or_else(|| guess_routing_key(body)).map(|key| self.sender(key));
-        if !self.admission.may_wait(hint, body.len().min(door::EVENT_BYTES_MAX)) {
+        if !self.admission.may_wait(hint, body.len().min(events_v2::EVENT_BYTES_MAX)) {
             return Err(IngestError::Overloaded.into());
         }
-        let (parsed, anew) = door::read(body, charset.as_deref(), given.is_some()).map_err(invalid)?;
+        let (parsed, anew) = events_v2::read(body, charset.as_deref(), given.is_some()).map_err(invalid)?;
         let body = anew.as_ref().unwrap_or(body);
         let sender = parsed.routing_key.or(*given).map(|key| self.sender(key));
         let permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
@@ -154,7 +155,7 @@ impl EventIntake {
     /// Stores an event of `pd` about itself, also while senders are refused: the reserve of the disk is there for it, and
     /// its one caller sends one at a time.
     pub async fn accept_own(&self, body: &[u8]) -> Result<(), RejectReason> {
-        let (parsed, rewritten) = door::read(body, None, false).map_err(invalid)?;
+        let (parsed, rewritten) = events_v2::read(body, None, false).map_err(invalid)?;
         let body = rewritten.as_deref().unwrap_or(body);
         let (head, _) = self.head(&parsed, None, None, body.len());
         let sender = parsed.routing_key.map(|key| self.sender(key));
@@ -303,7 +304,7 @@ mod tests {
     #[test]
     fn the_same_again_is_known_and_something_else_is_not() {
         let known = |sent_as: &str, body: &str| {
-            let (parsed, _) = door::read(body.as_bytes(), None, true).expect("it is an event");
+            let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("it is an event");
             event_id(sent_as, None, &parsed)
         };
         let body = |action: &str, key: &str| {
@@ -334,7 +335,7 @@ mod tests {
             let body = format!(
                 r#"{{"event_action":"{action}","dedup_key":"k","payload":{{"summary":"s","source":"h","severity":"info"}}}}"#
             );
-            let (parsed, _) = door::read(body.as_bytes(), None, true).expect("it is an event");
+            let (parsed, _) = events_v2::read(body.as_bytes(), None, true).expect("it is an event");
             assert_eq!(event_id("one", key, &parsed).to_string(), id, "{action}");
         }
     }

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
 use pd_domain::service::RoutingKey;
+use pd_senders::events_v2::{EVENT_BYTES_MAX, EVENT_BYTES_READ};
 use pd_wire::endpoints::{PING_HEARTBEAT, SEND_EVENT};
 use pd_wire::event::EventResponse;
 use tokio::sync::OwnedSemaphorePermit;
@@ -21,7 +22,6 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::arrivals::{Origin, VIA_EVENTS};
 use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
 use super::{IngestError, heartbeat, with_buffered_header};
-use crate::door::{EVENT_BYTES_MAX, EVENT_BYTES_READ};
 
 /// Memory that is reserved for a body before any of it arrives.
 const FIRST_BYTES: usize = 4 << 10;

@@ -11,6 +11,7 @@ use pd_domain::directions::{Directions, Ignored};
 use pd_domain::event::ellipsis;
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
+use pd_senders::events_v2;
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
 
 use super::arrivals::{Origin, Stored, TEXT_CHARS_MAX};
@@ -107,7 +108,7 @@ impl EventIntake {
             )
         })?;
         // No share is smaller than the largest single event.
-        let bytes = records.len().min(door::EVENT_BYTES_MAX);
+        let bytes = records.len().min(events_v2::EVENT_BYTES_MAX);
         let _permit = self.admission.enter(Some(sender), bytes).ok_or(IngestError::Overloaded)?;
         let first = self.writer.write_all(Some(sender), records, count, self.limits.answer_timeout).await?;
         for (index, (origin, at, what)) in (first.index..).zip(stored) {
@@ -153,7 +154,7 @@ impl EventIntake {
                 Ok((String::new(), head.at, Stored::Ignored(ignored)))
             }
             Content::Event(body, directions) => {
-                let (parsed, rewritten) = door::read(&body, None, true).map_err(invalid)?;
+                let (parsed, rewritten) = events_v2::read(&body, None, true).map_err(invalid)?;
                 let body = rewritten.as_deref().unwrap_or(&body);
                 let (head, key) = self.head(&parsed, Some(it.key), it.sent_as.as_deref(), body.len());
                 let head = Head { directions, ..head };

@@ -22,12 +22,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use pd_base::ids::Ids;
+use pd_base::time::Timestamp;
+use pd_domain::sealed::{Fingerprinter, Sealed, SealedKey};
 use sha2::Sha256;
 
 pub use self::file::{RotationResult, rotate};
-use pd_base::ids::Ids;
-use pd_base::time::Timestamp;
-use pd_domain::sealed::{Sealed, SealedKey};
 
 const KEY_BYTES: usize = 32;
 
@@ -172,6 +172,12 @@ impl Keyring {
         key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut text)
             .expect("a few bytes are within the cipher's limit");
         format!("{}.{}", self.current.id, STANDARD_NO_PAD.encode([&nonce[..], &text].concat()))
+    }
+}
+
+impl Fingerprinter for Keyring {
+    fn fingerprint(&self, plain: &str) -> Arc<str> {
+        Keyring::fingerprint(self, plain)
     }
 }
 

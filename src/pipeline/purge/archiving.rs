@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use pd_base::time::Timestamp;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::{Agent, ClosedIncident, Incident, LogEntry};
 use pd_domain::incidents::input::Input;
 use pd_domain::incidents::state::State;
+use pd_senders::events_v2::EventSizeLimit;
 use tokio::sync::mpsc::error::TrySendError;
 
 use super::Deps;
-use crate::door::{EventSizeLimit, RawEvents};
+use crate::door::RawEvents;
 use crate::pacer::{Error, Job, Pace};
 use crate::stage::Stage;
 

@@ -40,7 +40,7 @@ const HOPS_MAX: usize = 50;
 
 impl Mail {
     /// Why it is in a loop, so that no integration may take it. `own_domain` is that of the mails which this installation sends.
-    pub(crate) fn in_loop(&self, own_domain: Option<&str>) -> Option<&'static str> {
+    pub fn in_loop(&self, own_domain: Option<&str>) -> Option<&'static str> {
         let own_end = own_domain.map(|own| format!("@{own}"));
         let is_own =
             |id: &str| id.starts_with("pd-") && own_end.as_ref().is_some_and(|end| id.ends_with(end));

@@ -10,10 +10,10 @@ use pd_domain::incidents::state::State;
 use pd_domain::incidents::table::Object;
 use pd_domain::policy::EscalationPolicy;
 use pd_domain::schedule::Schedule;
+use pd_domain::sealed::Fingerprinter;
 use pd_domain::service::Service;
 use pd_domain::team::Team;
 use pd_domain::user::User;
-use pd_pipeline::keyring::Keyring;
 use serde_json::Value;
 
 use crate::json::{first_text, text};
@@ -26,12 +26,12 @@ const RESPONDERS_MAX: usize = 50;
 #[derive(Clone, Copy)]
 pub struct Directory<'a> {
     pub state: &'a State,
-    pub keyring: &'a Keyring,
+    pub keyring: &'a dyn Fingerprinter,
     pub now: Timestamp,
 }
 
 #[derive(Default)]
-pub(crate) struct Named {
+pub struct Named {
     /// The teams.
     pub(crate) services: Vec<ServiceId>,
     pub(crate) responders: Responders,
@@ -41,7 +41,7 @@ pub(crate) struct Named {
 
 impl Named {
     /// With the policies of the teams' services, where their rules do not run.
-    pub(crate) fn by_policies(self, state: &State) -> Responders {
+    pub fn by_policies(self, state: &State) -> Responders {
         let mut policies = Vec::new();
         add(
             &mut policies,
@@ -54,7 +54,7 @@ impl Named {
 
 impl Directory<'_> {
     /// `kind` is that of a responder without a type.
-    pub(crate) fn find(self, given: &[Value], kind: &str) -> Named {
+    pub fn find(self, given: &[Value], kind: &str) -> Named {
         let (state, mut found) = (self.state, Named::default());
         for it in given.iter().take(RESPONDERS_MAX) {
             let (name, id) = (first_text([&it["username"], &it["name"], &it["id"], it]), text(&it["id"]));

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use pd_api::inbound::mail::Replies;
+use pd_api::inbound::{Inbound, smtp};
 use pd_base::clock::Clock;
-use pd_senders::inbound::mail::Replies;
-use pd_senders::inbound::{Inbound, smtp};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use axum::Router;
 use pd_api::deps::Commands;
+use pd_api::inbound::{self, Inbound};
 use pd_channels::twilio::incoming::Calls;
 use pd_pipeline::buffer::Buffer;
 use pd_pipeline::door::RawEvents;
 use pd_pipeline::ingest;
-use pd_senders::inbound::{self, Inbound};
 use tokio::sync::watch;
 
 use super::Server;

@@ -485,7 +485,7 @@ impl pd_api::deps::Senders for NoSenders {
         _: &'a [u8],
         _: Option<String>,
         _: &'a [String],
-        _: &'a dyn pd_senders::inbound::mail::Replies,
+        _: &'a dyn pd_api::inbound::mail::Replies,
     ) -> BoxFuture<'a, Result<(), pd_pipeline::ingest::RejectReason>> {
         Box::pin(async move { Ok(()) })
     }

@@ -8,6 +8,7 @@ use pd_domain::outage::MESSAGES_PER_HOUR;
 use pd_domain::user::Channel;
 use pd_pipeline::door;
 use pd_pipeline::notify::transport::{Message, MessageKind};
+use pd_senders::events_v2;
 use pd_store::journal::{Entry, JournalStore as _, ReadResult, Seq};
 use uuid::Uuid;
 
@@ -94,7 +95,8 @@ impl BufferChecks {
                 is_durable |= event_marker(record.body).is_some_and(|stored| stored == marker);
                 let mut encoded = Vec::new();
                 door::encode(&record.head, record.body, &mut encoded);
-                let key = door::read(record.body, None, false).ok().and_then(|(event, _)| event.routing_key);
+                let key =
+                    events_v2::read(record.body, None, false).ok().and_then(|(event, _)| event.routing_key);
                 *bytes_by_key.entry(key).or_insert(0) += encoded.len() as u64;
             }
             let largest = bytes_by_key.into_values().max().unwrap_or(0);

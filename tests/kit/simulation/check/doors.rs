@@ -10,6 +10,7 @@ use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_pipeline::door;
 use pd_pipeline::stage::Cursor;
+use pd_senders::events_v2;
 use pd_store::journal::{Entry, JournalName, JournalStore as _, ReadResult, Seq};
 use uuid::Uuid;
 
@@ -237,7 +238,8 @@ fn decode_events(log: &JournalName, entry: &Entry) -> Vec<Event> {
     door::records(&entry.body)
         .map(|record| {
             let record = record.expect("a door writes whole records");
-            let (parsed, _) = door::read(record.body, None, false).expect("a door accepts only valid events");
+            let (parsed, _) =
+                events_v2::read(record.body, None, false).expect("a door accepts only valid events");
             Event {
                 routing_key: parsed.routing_key,
                 dedup_key: parsed.dedup_key.or(record.head.dedup_key).expect("every event has a key"),

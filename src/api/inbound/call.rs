@@ -1,0 +1,193 @@
+//! `POST /integration/KEY/call`: a call to the team's number rings whoever is on call, level by level, and then takes a
+//! message. Where a call stands is in the URLs that Twilio signs, so any process can continue it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::{Path, Request, State as Extract};
+use axum::response::{IntoResponse as _, Response};
+use http::{StatusCode, header};
+use pd_base::integration::IntegrationKind;
+use pd_channels::twilio::incoming::{Verb, instructions};
+use pd_domain::channel::Channel;
+use pd_domain::directions::Directions;
+use pd_domain::event::{EventAction, Severity};
+use pd_domain::incidents::oncall::{OnCallEntry, OnCallQuery, on_call_entries};
+use pd_domain::schedule::Span;
+use pd_domain::service::{RoutingKey, Service};
+use pd_domain::user::User;
+use pd_pipeline::ingest::{Origin, RejectReason};
+use pd_senders::NewEvent;
+use pd_senders::json::{first_text, form, text};
+use serde_json::Value;
+use url::form_urlencoded;
+
+use super::{Inbound, bad_request, event, parse_key};
+
+const VIA: &str = "call";
+
+pub(super) async fn receive(
+    Extract(inbound): Extract<Arc<Inbound>>,
+    Path(key): Path<String>,
+    request: Request,
+) -> Response {
+    let origin = Origin { via: VIA, key: parse_key(&key) };
+    match next_verbs(&inbound, origin, request).await {
+        Ok(verbs) => ([(header::CONTENT_TYPE, "text/xml")], instructions(&verbs)).into_response(),
+        Err(reason) => inbound.refuse(origin, reason).await,
+    }
+}
+
+async fn next_verbs(inbound: &Inbound, origin: Origin, request: Request) -> Result<Vec<Verb>, RejectReason> {
+    let integration = inbound.integration(origin.key, StatusCode::NOT_FOUND).await?;
+    let calls = inbound.deps.calls.as_ref().filter(|_| integration.sender() == IntegrationKind::Call);
+    let calls = calls
+        .ok_or_else(|| bad_request("incoming calls require a `call` integration and [deliver.twilio]"))?;
+    let (head, body) = request.into_parts();
+    // Not under the limits of events: ringing needs no store, and must work when that is down.
+    let body = axum::body::to_bytes(body, 16 << 10)
+        .await
+        .map_err(|_| bad_request("the request body is too large"))?;
+    let url = format!("{}{}", inbound.deps.public_url.as_str().trim_end_matches('/'), head.uri.path());
+    let called = head.uri.query().map_or_else(|| url.clone(), |query| format!("{url}?{query}"));
+    if !calls.is_signed(&called, &head.headers, &body) {
+        let error = "invalid signature: `public_url` must match the URL that Twilio calls";
+        return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
+    }
+    let service =
+        inbound.intake().state().integration(integration.id).map(|(service, _)| Arc::clone(service));
+    let service =
+        service.ok_or_else(|| RejectReason::unavailable("this server has not loaded the integration yet"))?;
+    let (fields, query) = (form(&body), form(head.uri.query().unwrap_or_default().as_bytes()));
+    let caller = first_text([&query["caller"], &fields["From"]]);
+    let call = Call { inbound, origin, key: integration.routing_key, service, url, caller, fields };
+    Ok(match text(&query["step"]).as_str() {
+        // A mailbox picks up, too, but presses no key.
+        "screen" => {
+            let text = format!("Incoming call for {}. Press any key to accept.", call.service.name);
+            vec![Verb::Ask { text, then: call.url("taken") }, Verb::HangUp]
+        }
+        "taken" => vec![Verb::Say("Connecting.".to_owned())],
+        "recorded" => {
+            call.trigger().await?;
+            vec![
+                Verb::Say("Thank you. Your message will be sent to the on-call responder.".to_owned()),
+                Verb::HangUp,
+            ]
+        }
+        level => call.after_level(level.parse().unwrap_or(0)).await,
+    })
+}
+
+struct Call<'a> {
+    inbound: &'a Inbound,
+    origin: Origin,
+    key: RoutingKey,
+    service: Arc<Service>,
+    /// Without a query.
+    url: String,
+    caller: String,
+    fields: Value,
+}
+
+impl Call<'_> {
+    fn url(&self, step: &str) -> String {
+        let query = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([("step", step), ("caller", &self.caller)])
+            .finish();
+        format!("{}?{query}", self.url)
+    }
+
+    /// `rung` is the level that has rung; 0 at the start.
+    async fn after_level(&self, rung: u32) -> Vec<Verb> {
+        let (intake, about) = (self.inbound.intake(), format!("call from {}", self.caller));
+        if self.fields["DialBridged"] == "true" {
+            intake.handled(self.origin, &about, &format!("answered at level {rung}"));
+            return vec![Verb::HangUp];
+        }
+        if self.service.disabled {
+            if let Err(reason) = intake.accept_ignored(VIA, self.key, &about, "the service is disabled").await
+            {
+                intake.refused(self.origin, &reason);
+            }
+            return vec![Verb::Say("This number is not accepting calls right now.".to_owned()), Verb::HangUp];
+        }
+        let has_hung_up = self.fields["CallStatus"] == "completed";
+        if let Some((level, numbers)) = self.next_level(rung).filter(|_| !has_hung_up) {
+            intake.handled(self.origin, &about, &format!("ringing level {level}"));
+            let ring = Verb::Ring {
+                from: text(&self.fields["To"]),
+                numbers,
+                screen: self.url("screen"),
+                then: self.url(&level.to_string()),
+            };
+            return vec![
+                Verb::Say("Please hold while we connect you to the on-call responder.".to_owned()),
+                ring,
+            ];
+        }
+        // Before the voicemail, because Twilio says nothing of a caller who leaves none.
+        if let Err(reason) = self.trigger().await {
+            intake.refused(self.origin, &reason);
+        }
+        vec![
+            Verb::Say(
+                "No one is available to take your call. Please leave a message after the tone.".to_owned(),
+            ),
+            Verb::Record { then: self.url("recorded") },
+        ]
+    }
+
+    /// The next level on which somebody has a telephone, with the numbers.
+    fn next_level(&self, after: u32) -> Option<(u32, Vec<String>)> {
+        let (state, now) = (self.inbound.intake().state(), self.inbound.deps.clock.now());
+        let query = OnCallQuery {
+            users: Vec::new(),
+            policies: vec![self.service.escalation_policy],
+            schedules: Vec::new(),
+            range: Span { start: now, end: now },
+            first_only: true,
+        };
+        let number =
+            |it: &OnCallEntry| self.number_of(state.users.get(&it.user)?).filter(|it| *it != self.caller);
+        let on_call = on_call_entries(&state, &query);
+        on_call.chunk_by(|a, b| a.level == b.level).filter(|level| level[0].level > after).find_map(|level| {
+            let numbers: BTreeSet<_> = level.iter().filter_map(number).collect();
+            (!numbers.is_empty()).then(|| (level[0].level, numbers.into_iter().collect()))
+        })
+    }
+
+    /// The number for calls, or else that for text messages.
+    fn number_of(&self, user: &User) -> Option<String> {
+        let of = |channel| user.contact_methods.iter().find(|it| it.channel == channel);
+        let method = of(Channel::Phone).or_else(|| of(Channel::Sms))?;
+        let number = self.inbound.deps.keyring.open(&user.key, &method.address).ok()?;
+        pd_base::address::phone(&number, method.country_code).ok()?.international()
+    }
+
+    async fn trigger(&self) -> Result<(), RejectReason> {
+        let recording = self.fields["RecordingUrl"].as_str().map(|url| format!("{url}.mp3"));
+        let missed = NewEvent {
+            summary: format!("Missed call from {}", self.caller),
+            source: self.caller.clone(),
+            severity: Some(Severity::Critical),
+            links: recording.iter().map(|url| ("Voicemail".to_owned(), url.clone())).collect(),
+            ..NewEvent::new(
+                "telephone",
+                EventAction::Trigger,
+                format!("call/{}", text(&self.fields["CallSid"])),
+            )
+        };
+        let directions = recording.as_ref().map(|url| Directions {
+            notes: vec![format!("Voicemail: {url}").into()],
+            ..Directions::default()
+        });
+        // A recording is reported twice: when it ends, and when it is ready.
+        let sent_as = Some(if recording.is_some() { "recorded" } else { "missed" }.to_owned());
+        self.inbound
+            .intake()
+            .accept_all(VIA, vec![event(self.key, sent_as, missed.encode(), directions)])
+            .await
+            .map(drop)
+    }
+}

@@ -1,0 +1,176 @@
+//! Requests that create and change alerts.
+
+use std::time::Duration;
+
+use http::StatusCode;
+use pd_base::clock::within;
+use pd_base::time::Timestamp;
+use pd_domain::directions::{AlertUpdate, Directions, Responders};
+use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
+use pd_domain::incidents::state::State;
+use pd_pipeline::ingest::RejectReason;
+use pd_senders::json::{first_text, items};
+use pd_senders::opsgenie::responders::Directory;
+use pd_senders::opsgenie::{self, detail_name, note, words};
+use serde_json::{Map, Value, json};
+
+use super::{Answer, Request, VIA, behind, not_found, wrong_field};
+use crate::inbound::event;
+
+/// How long an edit waits for others.
+const EDIT_TIMEOUT: Duration = Duration::from_secs(5);
+impl Request<'_> {
+    pub(super) async fn write(mut self) -> Answer {
+        let mut directions =
+            Directions { alert: self.position_or_requested().await?, ..Directions::default() };
+        let mut action = EventAction::Acknowledge;
+        let (name, update) = match (self.method, self.path.action.as_str()) {
+            ("POST", "") if self.path.id.is_empty() => return self.create().await,
+            ("POST", "close") | ("DELETE", "") if !self.path.id.is_empty() => {
+                action = EventAction::Resolve;
+                (if self.method == "POST" { "Close" } else { "Delete" }, None)
+            }
+            ("POST", "acknowledge") => ("Acknowledge", None),
+            ("POST", "unacknowledge") => ("UnAcknowledge", Some(AlertUpdate::Unacknowledge)),
+            ("POST", "notes") => self.required("note").map(|_| ("AddNote", Some(AlertUpdate::Note)))?,
+            ("POST", "snooze") => {
+                let until = Timestamp::parse(&self.required("endTime")?);
+                let until = until.ok_or_else(|| {
+                    wrong_field("`endTime` must be a timestamp such as 2026-01-05T07:00:00Z")
+                })?;
+                ("Snooze", Some(AlertUpdate::Snooze(until)))
+            }
+            ("POST", "assign") => {
+                ("AssignOwnership", Some(AlertUpdate::Reassign(self.known("owner", "user")?)))
+            }
+            ("POST", "escalate") => {
+                ("Escalate", Some(AlertUpdate::Reassign(self.known("escalation", "escalation")?)))
+            }
+            ("POST", "responders") => {
+                ("AddResponder", Some(AlertUpdate::RequestResponders(self.known("responder", "team")?)))
+            }
+            ("POST", "teams") => {
+                let team = first_text([&self.body["team"]["name"], &self.body["team"]["id"]]);
+                directions.notes.push(note(&format!("Team added: {team}")));
+                ("AddTeam", Some(AlertUpdate::Note))
+            }
+            ("POST", "actions") => {
+                directions.notes.push(note(&format!("Action: {}", self.path.name)));
+                ("CustomAction", Some(AlertUpdate::Note))
+            }
+            ("PUT" | "POST", "priority") => {
+                let priority = opsgenie::priority(self.id_key, &self.field("priority"))
+                    .ok_or_else(|| wrong_field("`priority` must be P1 to P5"))?;
+                ("UpdatePriority", Some(AlertUpdate::Priority(priority)))
+            }
+            ("PUT" | "POST", "message") => (
+                "UpdateMessage",
+                Some(AlertUpdate::Title(ellipsis(&self.required("message")?, SUMMARY_CHARS_MAX))),
+            ),
+            ("PUT" | "POST", "description") | ("POST" | "DELETE", "tags" | "details") => {
+                return self.edit(directions).await;
+            }
+            (method, action) => {
+                return Err(not_found(format!("unsupported alert action: {method} `{action}`")));
+            }
+        };
+        self.store(name, self.bare_event(action), Directions { update, ..directions }).await
+    }
+
+    fn bare_event(&self, action: EventAction) -> Vec<u8> {
+        json!({"event_action": action, "dedup_key": self.path.id}).to_string().into_bytes()
+    }
+
+    fn directory<'a>(&'a self, state: &'a State) -> Directory<'a> {
+        Directory { state, keyring: &*self.inbound.deps.keyring, now: self.inbound.deps.clock.now() }
+    }
+
+    /// The responder in this field, who must exist.
+    fn known(&self, field: &str, kind: &str) -> Result<Responders, RejectReason> {
+        let state = self.inbound.intake().state();
+        Some(self.directory(&state).find(items(&self.body[field]), kind).by_policies(&state))
+            .filter(|it| *it != Responders::default())
+            .ok_or_else(|| wrong_field(format!("`{field}` does not match any known responder")))
+    }
+
+    async fn create(&mut self) -> Answer {
+        let state = self.inbound.intake().state();
+        let (mut event, directions) = opsgenie::create(self.directory(&state), &self.integration, &self.body);
+        if event.key.is_empty() {
+            // So the id of this request still names the alert when its result is no longer kept.
+            event.key = self.id.to_string();
+        }
+        let body = event.encode();
+        // The wait for the door must not keep these in memory.
+        drop((state, event));
+        self.store("Create", body, directions).await
+    }
+
+    /// Changes tags, details or the description.
+    async fn edit(&mut self, directions: Directions) -> Answer {
+        let inbound = self.inbound;
+        let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| behind())?;
+        let _turn = within(&*inbound.deps.clock, EDIT_TIMEOUT, inbound.opsgenie_limits.edits.lock())
+            .await
+            .ok_or_else(behind)?;
+        let state = self.decided_state().await?;
+        let at = self.named_alert(&state)?;
+        let mut event = match at.and_then(|at| state.alert(at)) {
+            Some((_, alert)) => self.first_event(alert).await?,
+            None => Value::Null,
+        };
+        let old = event["payload"]["custom_details"].as_object().cloned().unwrap_or_default();
+        let mut new = old.clone();
+        let name = self.edit_details(&mut new);
+        if new == old || !event["payload"].is_object() {
+            let directions = Directions { update: Some(AlertUpdate::Note), ..directions };
+            return self.store(name, self.bare_event(EventAction::Acknowledge), directions).await;
+        }
+        event["payload"]["custom_details"] = new.into();
+        event["routing_key"] = Value::Null;
+        let directions = Directions { alert: at, update: Some(AlertUpdate::Details), ..directions };
+        self.store(name, event.to_string().into_bytes(), directions).await
+    }
+
+    /// Returns the name of the action.
+    fn edit_details(&self, details: &mut Map<String, Value>) -> &'static str {
+        let removes = self.method == "DELETE";
+        match self.path.action.as_str() {
+            "tags" => {
+                let given = words(if removes { &self.query["tags"] } else { &self.body["tags"] });
+                let mut tags = words(details.get("tags").unwrap_or(&Value::Null));
+                tags.retain(|tag| !given.contains(tag));
+                tags.extend(given.into_iter().filter(|_| !removes));
+                details.insert("tags".to_owned(), tags.into());
+                if removes { "RemoveTags" } else { "AddTags" }
+            }
+            "details" if removes => {
+                for name in words(&self.query["keys"]) {
+                    details.remove(&detail_name(&name));
+                }
+                "RemoveDetails"
+            }
+            "details" => {
+                details.extend(opsgenie::details(&self.body));
+                "AddDetails"
+            }
+            _ => {
+                details.insert("description".to_owned(), self.field("description").into());
+                "UpdateDescription"
+            }
+        }
+    }
+
+    async fn store(&mut self, action: &str, body: Vec<u8>, mut directions: Directions) -> Answer {
+        let (user, said) = (self.field("user"), self.field("note"));
+        // Parsed, it takes many times the memory that the door accounts for.
+        self.body = Value::Null;
+        if !said.is_empty() {
+            directions.notes.push(note(&if user.is_empty() { said } else { format!("{user}: {said}") }));
+        }
+        directions.request = Some((self.id, action.into()));
+        let event = event(self.integration.routing_key, None, body, Some(directions));
+        self.inbound.intake().accept_all(VIA, vec![event]).await?;
+        Ok((StatusCode::ACCEPTED, json!({"result": "Request will be processed"})))
+    }
+}

@@ -1,0 +1,196 @@
+//! Opsgenie's Alert and Heartbeat API. What changes an alert is an event with directions, so it keeps its order with the
+//! alert's other events and is answered once it is durable. Reads wait until that is decided.
+
+mod actions;
+mod alerts;
+mod heartbeats;
+mod names;
+mod search;
+
+use std::sync::Arc;
+
+use axum::extract::{Path, Request as HttpRequest, State as Extract};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::any;
+use axum::{Json, Router};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use http::{HeaderMap, HeaderValue, StatusCode, header};
+use pd_base::integration::IntegrationKind;
+use pd_domain::id::IdKey;
+use pd_domain::incidents::state::State;
+use pd_domain::long_ids::LongIds;
+use pd_domain::service::{Integration, RoutingKey};
+use pd_pipeline::ingest::{Origin, RejectReason, charset};
+use pd_senders::events_v2::lenient;
+use pd_senders::json::{first_text, form, text};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::{Mutex, Semaphore};
+use uuid::Uuid;
+
+use super::{Inbound, bad_request, parse_key};
+
+const VIA: &str = "opsgenie";
+/// Maximum number of reads at a time.
+const READS_MAX: usize = 64;
+
+pub(super) struct Limits {
+    reads: Semaphore,
+    /// An edit reads an alert's event and stores a new one, so edits take turns.
+    edits: Mutex<()>,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self { reads: Semaphore::new(READS_MAX), edits: Mutex::new(()) }
+    }
+}
+
+pub(super) fn routes() -> Router<Arc<Inbound>> {
+    let paths = ["", "/{id}", "/{id}/{action}", "/{id}/{action}/{name}"];
+    paths.into_iter().fold(Router::new(), |router, path| {
+        router
+            .route(
+                &format!("/v2/alerts{path}"),
+                any(|inbound, path, request| serve(Api::Alerts, inbound, path, request)),
+            )
+            .route(
+                &format!("/v2/heartbeats{path}"),
+                any(|inbound, path, request| serve(Api::Heartbeats, inbound, path, request)),
+            )
+    })
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Api {
+    Alerts,
+    Heartbeats,
+}
+
+/// The parts of a path, decoded; empty if it is shorter.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Segments {
+    id: String,
+    action: String,
+    name: String,
+}
+
+struct Request<'a> {
+    inbound: &'a Inbound,
+    id: Uuid,
+    id_key: IdKey,
+    long_ids: LongIds,
+    integration: Integration,
+    method: &'a str,
+    path: &'a Segments,
+    query: &'a Value,
+    body: Value,
+}
+
+type Answer = Result<(StatusCode, Value), RejectReason>;
+
+async fn serve(
+    api: Api,
+    Extract(inbound): Extract<Arc<Inbound>>,
+    Path(path): Path<Segments>,
+    request: HttpRequest,
+) -> Response {
+    let (clock, (head, body)) = (&inbound.deps.clock, request.into_parts());
+    let (began, id) = (clock.monotonic(), inbound.deps.ids.uuid(clock.now()));
+    let query = form(head.uri.query().unwrap_or_default().as_bytes());
+    let origin = Origin { via: VIA, key: key(&head.headers, &query) };
+    let answer = async {
+        let integration = inbound.integration(origin.key, StatusCode::UNAUTHORIZED).await?;
+        // Other keys allow sending events, and nothing else.
+        if integration.sender() != IntegrationKind::Opsgenie {
+            let error =
+                "this is not an Opsgenie API key: create one with `pd integration add SERVICE opsgenie`";
+            return Err(RejectReason::invalid(StatusCode::FORBIDDEN, error));
+        }
+        let account = inbound.intake().state().account.clone().ok_or_else(behind)?;
+        let mut request = Request {
+            inbound: &inbound,
+            id,
+            id_key: account.id_key,
+            long_ids: account.long_ids(),
+            integration,
+            method: head.method.as_str(),
+            path: &path,
+            query: &query,
+            body: Value::Null,
+        };
+        if api == Api::Heartbeats {
+            return request.heartbeat(origin).await;
+        }
+        if request.method == "GET" {
+            let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| behind())?;
+            return request.read().await;
+        }
+        let (bytes, _long) = inbound.intake().receive(origin.key, &head.headers, body).await?;
+        if !bytes.trim_ascii().is_empty() {
+            request.body = lenient::parse(&bytes, charset(&head.headers).as_deref()).map_err(bad_request)?;
+        }
+        request.write().await
+    };
+    let (status, mut body, mut headers) = match answer.await {
+        Ok((status, body)) => (status, body, HeaderMap::new()),
+        Err(reason) => {
+            let body = json!({"message": reason.text()});
+            let (refusal, _) = inbound.refuse(origin, reason).await.into_parts();
+            (refusal.status, body, refusal.headers)
+        }
+    };
+    if status == StatusCode::NOT_FOUND && path.id == "requests" {
+        headers.insert("x-opsgenie-errortype", HeaderValue::from_static("RequestNotProcessed"));
+    }
+    let took = clock.monotonic().saturating_sub(began).as_secs_f64();
+    (body["took"], body["requestId"]) = (took.into(), id.to_string().into());
+    let more = [
+        ("x-request-id", id.to_string()),
+        ("x-response-time", format!("{took:.3}")),
+        ("x-ratelimit-state", "OK".to_owned()),
+    ];
+    (status, headers, more, Json(body)).into_response()
+}
+
+fn key(headers: &HeaderMap, query: &Value) -> Option<RoutingKey> {
+    let given = headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok()?.split_whitespace().last());
+    let basic = |text: &str| {
+        String::from_utf8(BASE64_STANDARD.decode(text).ok()?).ok()?.split(':').find_map(parse_key)
+    };
+    given.and_then(|it| parse_key(it).or_else(|| basic(it))).or_else(|| parse_key(&text(&query["apiKey"])))
+}
+
+impl Request<'_> {
+    /// From the body, or else from the query.
+    fn field(&self, name: &str) -> String {
+        first_text([&self.body[name], &self.query[name]])
+    }
+
+    fn required(&self, name: &str) -> Result<String, RejectReason> {
+        Some(self.field(name))
+            .filter(|it| !it.is_empty())
+            .ok_or_else(|| wrong_field(format!("`{name}` is missing")))
+    }
+
+    async fn decided_state(&self) -> Result<Arc<State>, RejectReason> {
+        self.inbound.intake().decided_state().await.ok_or_else(behind)
+    }
+}
+
+fn data(value: Value) -> Answer {
+    Ok((StatusCode::OK, json!({"data": value})))
+}
+
+fn behind() -> RejectReason {
+    RejectReason::unavailable("the server is busy; try again")
+}
+
+fn not_found(error: impl Into<String>) -> RejectReason {
+    RejectReason::invalid(StatusCode::NOT_FOUND, error)
+}
+
+fn wrong_field(error: impl Into<String>) -> RejectReason {
+    RejectReason::invalid(StatusCode::UNPROCESSABLE_ENTITY, error)
+}

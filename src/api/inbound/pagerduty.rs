@@ -1,0 +1,97 @@
+//! PagerDuty's endpoints for Events v1, for its Nagios plug-in, and for change events. Their keys are in the body.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
+use pd_pipeline::ingest::{Content, IncomingEvent, Origin, RejectReason, Translated, charset};
+use pd_senders::events_v2::lenient;
+use pd_senders::json::{form, text};
+use pd_senders::pagerduty;
+use serde_json::json;
+
+use super::{Inbound, bad_request, delivery_id, parse_key};
+
+pub(super) async fn events_v1(State(inbound): State<Arc<Inbound>>, request: Request) -> Response {
+    let mut origin = Origin { via: "events-v1", key: None };
+    let accepted = async {
+        let (head, body) = request.into_parts();
+        let (bytes, _long) = inbound.intake().receive(None, &head.headers, body).await?;
+        let body = {
+            let old = lenient::parse(&bytes, charset(&head.headers).as_deref()).map_err(bad_request)?;
+            origin.key = parse_key(&text(&old["service_key"]));
+            pagerduty::from_v1(&old).to_string()
+        };
+        origin.key.ok_or_else(|| bad_request("Service key is the wrong length (should be 32 characters)"))?;
+        accept(&inbound, origin, body.into(), delivery_id(&head.headers)).await
+    };
+    let accepted = accepted.await;
+    answer(&inbound, origin, accepted).await
+}
+
+pub(super) async fn nagios(State(inbound): State<Arc<Inbound>>, request: Request) -> Response {
+    let mut origin = Origin { via: "nagios", key: None };
+    let accepted = async {
+        let (head, body) = request.into_parts();
+        let (bytes, _long) = inbound.intake().receive(None, &head.headers, body).await?;
+        let form = form(&bytes);
+        origin.key = parse_key(&text(&form["CONTACTPAGER"]));
+        origin.key.ok_or_else(|| bad_request("CONTACTPAGER must be a 32-character integration key"))?;
+        match pagerduty::nagios(&form) {
+            Ok(event) => accept(&inbound, origin, event.encode(), None).await,
+            Err(why) => {
+                // A test with a wrong key must fail like a problem with it would.
+                let key = inbound.integration(origin.key, StatusCode::BAD_REQUEST).await?.routing_key;
+                let about =
+                    format!("{} {}", text(&form["NOTIFICATIONTYPE"]), text(&form["NOTIFICATIONCOMMENT"]));
+                inbound.intake().accept_ignored(origin.via, key, about.trim(), &why).await?;
+                Ok(Json(json!({"status": "success", "message": "Event ignored"})).into_response())
+            }
+        }
+    };
+    let accepted = accepted.await;
+    answer(&inbound, origin, accepted).await
+}
+
+pub(super) async fn change(State(inbound): State<Arc<Inbound>>, request: Request) -> Response {
+    let key = request.headers().get("x-routing-key").and_then(|key| parse_key(key.to_str().ok()?));
+    let mut origin = Origin { via: "change", key };
+    let accepted = async {
+        let (head, body) = request.into_parts();
+        let (bytes, _long) = inbound.intake().receive(key, &head.headers, body).await?;
+        let report = {
+            let event = lenient::parse(&bytes, charset(&head.headers).as_deref()).map_err(bad_request)?;
+            origin.key = parse_key(&text(&event["routing_key"])).or(key);
+            pagerduty::change(&event).ok_or_else(|| bad_request("'payload.summary' is missing or blank"))?
+        };
+        let key = inbound.integration(origin.key, StatusCode::BAD_REQUEST).await?.routing_key;
+        inbound.intake().check_unsigned(key)?;
+        let change =
+            Translated { key, sent_as: delivery_id(&head.headers), content: Content::Change(report) };
+        let id = inbound.intake().accept_all(origin.via, vec![change]).await?.pop();
+        let body = json!({"status": "success", "message": "Change event processed", "id": id});
+        Ok((StatusCode::ACCEPTED, Json(body)).into_response())
+    };
+    let accepted = accepted.await;
+    answer(&inbound, origin, accepted).await
+}
+
+async fn accept(
+    inbound: &Inbound,
+    origin: Origin,
+    body: Vec<u8>,
+    idempotency_key: Option<String>,
+) -> Result<Response, RejectReason> {
+    let event = IncomingEvent { body: body.into(), routing_key: origin.key, charset: None, idempotency_key };
+    let key = inbound.intake().accept_via(origin.via, &event).await?;
+    Ok(Json(json!({"status": "success", "message": "Event processed", "incident_key": key})).into_response())
+}
+
+async fn answer(inbound: &Inbound, origin: Origin, accepted: Result<Response, RejectReason>) -> Response {
+    match accepted {
+        Ok(response) => response,
+        Err(reason) => inbound.refuse(origin, reason).await,
+    }
+}

@@ -1,0 +1,308 @@
+//! One SMTP connection.
+
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::StatusCode;
+use pd_base::clock::within;
+use pd_pipeline::ingest::{Origin, RejectReason};
+use pd_senders::mail::Collector;
+use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, Request};
+use tokio::io::{
+    AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
+};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+
+use super::Server;
+use super::data::Position;
+use super::progress::{Progress, Step};
+use crate::inbound::bad_request;
+use crate::inbound::mail::{ORIGIN, RECIPIENTS_MAX, Recipient};
+
+const LINE_BYTES_MAX: u64 = 2_048;
+/// How long a client may be silent.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// How long a client may take for one mail, and how many commands.
+const MAIL_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+const COMMANDS_MAX: u32 = 200;
+/// How the first record of a handshake begins.
+const TLS_HELLO: &[u8] = b"\x16\x03";
+const OK: &str = "250 2.0.0 ok";
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+struct Session<'a> {
+    server: &'a Server,
+    stream: BufReader<Box<dyn Stream>>,
+    /// `None` without a certificate, and once TLS is in use.
+    tls: Option<TlsAcceptor>,
+    from: Option<String>,
+    recipients: Vec<Recipient>,
+    /// Since the last accepted mail.
+    commands: u32,
+    began: Duration,
+    progress: Progress,
+}
+
+pub(super) async fn run(server: &Server, stream: TcpStream, client: IpAddr) -> io::Result<()> {
+    let mut session = Session {
+        server,
+        stream: BufReader::new(Box::new(stream)),
+        tls: server.tls.as_ref().map(|config| Arc::clone(&config.borrow()).into()),
+        from: None,
+        recipients: Vec::new(),
+        commands: 0,
+        began: server.inbound.deps.clock.monotonic(),
+        progress: Progress::default(),
+    };
+    let served = session.serve().await;
+    let end = served.as_ref().map_or_else(ToString::to_string, |_| "the client quit".to_owned());
+    if let Some(story) = session.progress.unreported(&end, server.tls.is_some()) {
+        let origin = Origin { key: session.recipients.iter().find_map(Recipient::key), ..ORIGIN };
+        server
+            .inbound
+            .intake()
+            .refused(origin, &bad_request(format!("{client} did not send an email: {story}")));
+    }
+    let last = served.unwrap_or_else(|error| format!("421 4.4.2 {}", printable(&error.to_string())));
+    session.say(&last).await?;
+    within(&*server.inbound.deps.clock, SILENCE_MAX, session.stream.shutdown()).await.unwrap_or(Ok(()))
+}
+
+/// Waits for the client, within the limits of a mail that `began`.
+async fn wait<T>(
+    server: &Server,
+    began: Duration,
+    work: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    let clock = &*server.inbound.deps.clock;
+    let left = (began + MAIL_TIMEOUT).checked_sub(clock.monotonic()).ok_or(io::ErrorKind::TimedOut)?;
+    let done = server.shutdown.run_until_cancelled(within(clock, left.min(SILENCE_MAX), work)).await;
+    done.ok_or_else(|| io::Error::other("shutting down"))?.ok_or(io::ErrorKind::TimedOut)?
+}
+
+impl Session<'_> {
+    /// Returns the last reply.
+    async fn serve(&mut self) -> io::Result<String> {
+        self.say(&format!("220 {} ESMTP pd", self.server.name)).await?;
+        while self.commands < COMMANDS_MAX {
+            self.commands += 1;
+            let line = self.line().await?;
+            let begins = |verb: &str| {
+                line.get(..verb.len()).is_some_and(|it| it.eq_ignore_ascii_case(verb.as_bytes()))
+            };
+            let reply = match Request::parse(&mut line.iter()) {
+                // The name of the client counts for nothing, and devices leave it out.
+                _ if begins("EHLO") => self.extensions(),
+                _ if begins("HELO") => {
+                    self.progress.reach(Step::Greeting);
+                    self.reset(&format!("250 {}", self.server.name))
+                }
+                Ok(Request::Rset) => self.reset(OK),
+                Ok(Request::Noop { .. }) => OK.to_owned(),
+                Ok(Request::Vrfy { .. }) => {
+                    "252 2.5.2 cannot verify the address; try sending a message".to_owned()
+                }
+                Ok(Request::Quit) => return Ok("221 2.0.0 bye".to_owned()),
+                Ok(Request::StartTls) if self.tls.is_some() => {
+                    self.start_tls().await?;
+                    continue;
+                }
+                Ok(Request::StartTls) => "502 5.5.1 STARTTLS is not offered".to_owned(),
+                Ok(Request::Mail { from }) if from.size as u64 > self.server.mail_bytes_max => {
+                    self.too_large()
+                }
+                Ok(Request::Mail { from }) => self.begin(from.address.into_owned()),
+                // Devices call themselves `ups` or `root@(none)`, and the sender proves nothing anyway.
+                Err(_) if begins("MAIL FROM") => self.begin("unknown".to_owned()),
+                Ok(Request::Rcpt { to }) => self.recipient(&to.address).await,
+                Err(_) if begins("RCPT TO:") => {
+                    let rest = String::from_utf8_lossy(&line["RCPT TO:".len()..]);
+                    self.recipient(rest.split_whitespace().next().unwrap_or_default()).await
+                }
+                Ok(Request::Data) if self.recipients.is_empty() => "554 5.5.1 no valid recipients".to_owned(),
+                Ok(Request::Data) => match self.data().await? {
+                    Some(reply) => self.reset(&reply),
+                    None => {
+                        return Ok(self
+                            .refusal(&bad_request("bare CR or LF around a dot: lines must end with CRLF")));
+                    }
+                },
+                Ok(Request::Auth { mechanism, initial_response }) => {
+                    self.log_in(mechanism, !initial_response.is_empty()).await?.to_owned()
+                }
+                Ok(_) => "502 5.5.1 not supported".to_owned(),
+                Err(smtp_proto::Error::UnknownCommand) => "500 5.5.2 unknown command".to_owned(),
+                Err(_) => "501 5.5.4 invalid argument".to_owned(),
+            };
+            self.progress.note_reply(&reply);
+            self.say(&reply).await?;
+        }
+        Err(io::Error::other("too many commands without a message"))
+    }
+
+    fn extensions(&mut self) -> String {
+        let Server { name, mail_bytes_max, .. } = self.server;
+        let tls = if self.tls.is_some() { "250-STARTTLS\r\n" } else { "" };
+        let always = "250-AUTH PLAIN LOGIN\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250-PIPELINING\r\n250 ENHANCEDSTATUSCODES";
+        self.progress.reach(Step::Greeting);
+        self.reset(&format!("250-{name}\r\n250-SIZE {mail_bytes_max}\r\n{tls}{always}"))
+    }
+
+    /// Every login succeeds and grants nothing, because the address is the secret. Name and password are not even decoded.
+    async fn log_in(&mut self, mechanism: u64, has_first_answer: bool) -> io::Result<&'static str> {
+        let prompts: &[&str] = match mechanism {
+            AUTH_PLAIN => &["334 "],
+            // `Username:` and `Password:`
+            AUTH_LOGIN => &["334 VXNlcm5hbWU6", "334 UGFzc3dvcmQ6"],
+            _ => return Ok("504 5.5.4 use AUTH PLAIN or LOGIN, or skip authentication"),
+        };
+        self.progress.reach(Step::Login);
+        for prompt in prompts.iter().skip(usize::from(has_first_answer)) {
+            self.say(prompt).await?;
+            if self.line().await?.trim_ascii() == b"*" {
+                return Ok("501 5.7.0 authentication canceled");
+            }
+        }
+        Ok("235 2.7.0 ok")
+    }
+
+    async fn line(&mut self) -> io::Result<Vec<u8>> {
+        let mut line = Vec::new();
+        let read = wait(
+            self.server,
+            self.began,
+            (&mut self.stream).take(LINE_BYTES_MAX).read_until(b'\n', &mut line),
+        )
+        .await;
+        if line.starts_with(TLS_HELLO) {
+            return Err(io::Error::other("the client used implicit TLS: configure it to use STARTTLS"));
+        }
+        if read? == 0 {
+            return Err(hung_up());
+        }
+        if !line.ends_with(b"\n") {
+            return Err(io::Error::other("the line is too long or unterminated"));
+        }
+        // Otherwise a web page could let a browser post commands.
+        if line.trim_ascii_end().ends_with(b" HTTP/1.1") {
+            return Err(io::Error::other("this port speaks SMTP, not HTTP"));
+        }
+        Ok(line)
+    }
+
+    async fn say(&mut self, reply: &str) -> io::Result<()> {
+        let written = async {
+            self.stream.write_all(format!("{reply}\r\n").as_bytes()).await?;
+            self.stream.flush().await
+        };
+        within(&*self.server.inbound.deps.clock, SILENCE_MAX, written).await.ok_or(io::ErrorKind::TimedOut)?
+    }
+
+    fn reset(&mut self, reply: &str) -> String {
+        (self.from, self.recipients) = Default::default();
+        reply.to_owned()
+    }
+
+    fn begin(&mut self, from: String) -> String {
+        (self.from, self.recipients) = (Some(from), Vec::new());
+        self.progress.reach(Step::Sender);
+        OK.to_owned()
+    }
+
+    async fn start_tls(&mut self) -> io::Result<()> {
+        let Some(acceptor) = self.tls.take() else { return Ok(()) };
+        let reply = self.reset("220 2.0.0 ready");
+        self.say(&reply).await?;
+        // What is in the buffer came unprotected, and is dropped with it.
+        let plain =
+            std::mem::replace(&mut self.stream, BufReader::new(Box::new(tokio::io::empty()))).into_inner();
+        self.progress.reach(Step::Tls);
+        let secure = wait(self.server, self.began, acceptor.accept(plain)).await;
+        let secure = secure.map_err(|error| io::Error::other(format!("TLS failed: {error}")))?;
+        self.stream = BufReader::new(Box::new(secure));
+        Ok(())
+    }
+
+    async fn recipient(&mut self, address: &str) -> String {
+        if self.from.is_none() {
+            return "503 5.5.1 send MAIL first".to_owned();
+        }
+        if self.recipients.len() == RECIPIENTS_MAX {
+            return "452 4.5.3 too many recipients".to_owned();
+        }
+        let inbound = &self.server.inbound;
+        match inbound.recipient(address).await.and_then(|it| inbound.count_mail(&it).map(|()| it)) {
+            Ok(found) if self.recipients.contains(&found) => {}
+            Ok(found) => self.recipients.push(found),
+            Err(reason) => return self.refusal(&reason),
+        }
+        self.progress.reach(Step::Recipient);
+        OK.to_owned()
+    }
+
+    /// Takes a mail, and returns the reply. `None`: it is unclear where the mail ends, so the connection must.
+    async fn data(&mut self) -> io::Result<Option<String>> {
+        self.progress.reach(Step::Data);
+        self.say("354 go ahead").await?;
+        let (server, from) = (self.server, self.from.take());
+        let (mut at, mut kept, mut size) = (Position::Start(true), Collector::default(), 0);
+        while !at.is_last() {
+            let bytes = wait(server, self.began, self.stream.fill_buf()).await?;
+            if bytes.is_empty() {
+                return Err(hung_up());
+            }
+            let used = at.advance(bytes, |bytes| kept.push(bytes));
+            self.stream.consume(used);
+            size += used as u64;
+        }
+        if at == Position::Smuggled {
+            return Ok(None);
+        }
+        if size > server.mail_bytes_max {
+            return Ok(Some(self.too_large()));
+        }
+        let recipients = &self.recipients;
+        let stored = async {
+            let mail = server.inbound.parse_mail(kept, from).await?;
+            server.inbound.deliver_mail(mail, recipients, &*server.replies).await
+        };
+        if let Err(reason) = stored.await {
+            return Ok(Some(self.refusal(&reason)));
+        }
+        (self.commands, self.began) = (0, server.inbound.deps.clock.monotonic());
+        self.progress.reported();
+        Ok(Some(OK.to_owned()))
+    }
+
+    fn too_large(&mut self) -> String {
+        let error = format!("the message exceeds the limit of {} bytes", self.server.mail_bytes_max);
+        self.refusal(&RejectReason::invalid(StatusCode::PAYLOAD_TOO_LARGE, error))
+    }
+
+    /// Reports a refusal, and returns its reply.
+    fn refusal(&mut self, reason: &RejectReason) -> String {
+        self.server.inbound.intake().refused(ORIGIN, reason);
+        self.progress.reported();
+        let code = match reason.status() {
+            StatusCode::SERVICE_UNAVAILABLE => "451 4.3.0",
+            StatusCode::NOT_FOUND => "550 5.1.1",
+            StatusCode::PAYLOAD_TOO_LARGE => "552 5.3.4",
+            _ => "554 5.6.0",
+        };
+        format!("{code} {}", printable(&reason.text()))
+    }
+}
+
+fn hung_up() -> io::Error {
+    io::Error::other("the client closed the connection")
+}
+
+/// What one line of a reply can hold.
+fn printable(text: &str) -> String {
+    text.chars().take(400).map(|c| if matches!(c, ' '..='~') { c } else { '?' }).collect()
+}

@@ -1,0 +1,104 @@
+//! Requests to Amazon's SNS: for the certificates that sign its messages, and to confirm subscriptions.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::StatusCode;
+use http_body_util::{BodyExt as _, Limited};
+use pd_base::mutex::Mutex;
+use pd_pipeline::ingest::RejectReason;
+use pd_senders::cloudwatch::{amazon_url, is_signed};
+use rustls::server::ParsedCertificate;
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
+use serde_json::Value;
+use tokio::sync::Semaphore;
+use url::Url;
+
+use super::Inbound;
+
+/// SNS waits 15 s for an answer, and a confirmation takes two requests.
+const TIMEOUT: Duration = Duration::from_secs(6);
+const ANSWER_BYTES_MAX: usize = 64 << 10;
+const REQUESTS_MAX: usize = 16;
+/// Each region has one certificate at a time.
+const KEYS_MAX: usize = 64;
+
+pub(super) struct Amazon {
+    public_keys: Mutex<BTreeMap<Url, Arc<[u8]>>>,
+    requests: Semaphore,
+}
+
+impl Default for Amazon {
+    fn default() -> Self {
+        Self { public_keys: Mutex::default(), requests: Semaphore::new(REQUESTS_MAX) }
+    }
+}
+
+fn forged(error: &str) -> RejectReason {
+    RejectReason::invalid(StatusCode::UNAUTHORIZED, error)
+}
+
+impl Inbound {
+    pub(super) async fn check_sns(&self, message: &Value) -> Result<(), RejectReason> {
+        let url = amazon_url(&message["SigningCertURL"])
+            .filter(|url| url.path().ends_with(".pem") && url.query().is_none());
+        let url = url.ok_or_else(|| forged("`SigningCertURL` is not an Amazon SNS certificate URL"))?;
+        if is_signed(message, &self.public_key(url).await?) {
+            Ok(())
+        } else {
+            Err(forged("invalid SNS signature"))
+        }
+    }
+
+    pub(super) async fn confirm_subscription(&self, message: &Value) -> Result<(), RejectReason> {
+        let url = amazon_url(&message["SubscribeURL"])
+            .ok_or_else(|| forged("`SubscribeURL` is not an Amazon SNS URL"))?;
+        self.ask_amazon(&url).await.map(drop)
+    }
+
+    /// The certificate is trusted because it comes from Amazon's host over TLS.
+    async fn public_key(&self, url: Url) -> Result<Arc<[u8]>, RejectReason> {
+        if let Some(known) = self.amazon.public_keys.lock().get(&url) {
+            return Ok(Arc::clone(known));
+        }
+        let certificate = CertificateDer::from_pem_slice(&self.ask_amazon(&url).await?).ok();
+        let parsed = certificate.as_ref().and_then(|it| ParsedCertificate::try_from(it).ok());
+        let parsed = parsed.ok_or_else(|| RejectReason::unavailable("SNS did not return a certificate"))?;
+        let key: Arc<[u8]> = parsed.subject_public_key_info().as_ref().into();
+        let mut all = self.amazon.public_keys.lock();
+        if all.len() >= KEYS_MAX {
+            all.pop_first();
+        }
+        all.insert(url, Arc::clone(&key));
+        Ok(key)
+    }
+
+    /// One attempt: after a failure, SNS sends its message again.
+    async fn ask_amazon(&self, url: &Url) -> Result<bytes::Bytes, RejectReason> {
+        let mut target = self.deps.sns_url.as_ref().unwrap_or(url).clone();
+        target.set_path(url.path());
+        target.set_query(url.query());
+        let answer = async {
+            let _running = self.amazon.requests.try_acquire()?;
+            let client = self
+                .deps
+                .proxy
+                .client_builder()
+                .redirect(reqwest::redirect::Policy::none())
+                .timeout(TIMEOUT)
+                .build()?;
+            let answer = client.get(target).send().await.map_err(reqwest::Error::without_url)?;
+            if !answer.status().is_success() {
+                return Err(format!("the server returned {}", answer.status()).into());
+            }
+            Limited::new(reqwest::Body::from(answer), ANSWER_BYTES_MAX).collect().await
+        };
+        let host = url.host_str().unwrap_or_default();
+        answer
+            .await
+            .map(|it| it.to_bytes())
+            .map_err(|error| RejectReason::unavailable(format!("request to {host} failed: {error}")))
+    }
+}

@@ -1,0 +1,71 @@
+//! Heartbeats in files, without the data of their pings.
+
+use pd_base::address;
+use pd_base::kind::Kind;
+use pd_domain::cron::Cron;
+use pd_domain::desired::{Deletion, Desired, DesiredHeartbeat};
+use pd_domain::heartbeat::{Heartbeat, HeartbeatChange};
+use pd_domain::service::Service;
+use pd_wire::configuration as file;
+
+use super::object::{ConfigObject, List};
+use super::reader::{Reader, path_of};
+use super::text::length;
+use super::{ConfigContext, Secrets};
+
+impl ConfigObject for Heartbeat {
+    type File = file::Heartbeat;
+    const LIST: List<file::Heartbeat> = |file| &mut file.heartbeats;
+    const NAME: fn(&file::Heartbeat) -> &str = |it| &it.name;
+    const DELETION: fn(Self::Id) -> Deletion = Deletion::Heartbeat;
+
+    fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> file::Heartbeat {
+        file::Heartbeat {
+            name: self.name.to_string(),
+            service: cx.name::<Service>(self.service),
+            period: self.cron.is_none().then(|| length(self.period)),
+            cron: self.cron.as_ref().map(|it| it.expression.to_string()),
+            time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),
+            grace: Some(length(self.grace)),
+            max_runtime: self.max_runtime.map(length),
+            paused: Some(self.paused),
+            key: secrets.key(self.key),
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, _: usize, heartbeat: &file::Heartbeat) {
+        let path = path_of(Kind::Heartbeat, &heartbeat.name);
+        let period = reader.duration(&path, "period", heartbeat.period.as_ref());
+        let cron = reader.check(&path, cron_of(heartbeat.cron.as_deref(), heartbeat.time_zone.as_deref()));
+        if heartbeat.period.is_none() && heartbeat.cron.is_none() {
+            reader.report(&path, "either `period` or `cron` is required");
+        }
+        let grace = reader.duration(&path, "grace", heartbeat.grace.as_ref());
+        let max_runtime = reader.duration(&path, "max_runtime", heartbeat.max_runtime.as_ref());
+        let key = reader.key(&path, heartbeat.key.as_deref());
+        let (Some(cron), Some((key, drawn))) = (cron, key) else { return };
+        let change = HeartbeatChange {
+            name: None,
+            period,
+            cron,
+            grace: Some(grace.unwrap_or_else(|| Heartbeat::default_grace(period.unwrap_or_default()))),
+            max_runtime: Some(max_runtime),
+            paused: heartbeat.paused,
+        };
+        let (name, service) = (heartbeat.name.trim().into(), heartbeat.service.trim().into());
+        let desired = DesiredHeartbeat { name, service, key, drawn, change };
+        reader.push(path, Desired::Heartbeat(Box::new(desired)));
+    }
+}
+
+/// A cron expression with its time zone, which is UTC by default.
+///
+/// # Errors
+/// The time zone is unknown, or there is no expression for it.
+pub fn cron_of(expression: Option<&str>, zone: Option<&str>) -> Result<Option<Cron>, String> {
+    let Some(expression) = expression else {
+        return zone.map_or(Ok(None), |_| Err("time_zone: only valid with `cron`; remove it".to_owned()));
+    };
+    let zone = address::time_zone(zone.unwrap_or("UTC")).map_err(|error| format!("time_zone: {error}"))?;
+    Ok(Some(Cron { expression: expression.trim().into(), time_zone: zone.into() }))
+}

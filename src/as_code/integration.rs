@@ -1,0 +1,111 @@
+//! Integrations in files.
+
+use std::sync::Arc;
+
+use pd_base::ids::Ids;
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
+use pd_base::kind::EVENTS_V2;
+use pd_domain::desired::DesiredIntegration;
+use pd_domain::id::ObjectId;
+use pd_domain::incidents::state::State;
+use pd_domain::privacy::placeholder_id;
+use pd_domain::service::{Integration, IntegrationSetup};
+use pd_domain::vendor::{VENDORS, Vendor};
+use pd_pipeline::keyring::Keyring;
+use pd_senders::Translator;
+use pd_wire::configuration as file;
+
+use super::reader::Reader;
+use super::{ConfigContext, Secrets, secret_mark};
+
+pub(super) fn export(cx: ConfigContext<'_>, it: &Integration, secrets: Secrets<'_>) -> file::Integration {
+    let vendor = it.vendor.and_then(|id| cx.vendor(id));
+    file::Integration {
+        name: it.name.to_string(),
+        vendor: it.vendor.map(|id| vendor.map_or_else(|| id.to_string(), |vendor| vendor.name.to_owned())),
+        kind: (&*it.kind != default_type(vendor)).then(|| it.kind.to_string()),
+        key: secrets.key(it.routing_key),
+        secret: it
+            .secret
+            .as_ref()
+            .filter(|_| matches!(secrets, Secrets::Marked(_)))
+            .map(|it| secret_mark(&it.text)),
+        settings: (!it.settings.is_empty()).then(|| (*it.settings).clone()),
+    }
+}
+
+fn default_type(vendor: Option<Vendor>) -> &'static str {
+    vendor.map_or(EVENTS_V2, |vendor| vendor.kind.type_name())
+}
+
+impl ConfigContext<'_> {
+    fn vendor(self, id: ObjectId) -> Option<Vendor> {
+        Vendor::with_id(id, self.state.account.as_ref()?.id_key)
+    }
+
+    /// Any well-formed ID is accepted, as in the API, because PagerDuty has hundreds of vendors.
+    fn vendor_id(self, name: &str) -> Result<ObjectId, String> {
+        match Vendor::named(name).zip(self.state.account.as_ref()) {
+            Some((vendor, account)) => Ok(vendor.id(account.id_key)),
+            None => name.parse().map_err(|_| {
+                format!("`{name}` is not one of {}", VENDORS.map(|vendor| vendor.name).join(", "))
+            }),
+        }
+    }
+}
+
+impl Reader<'_> {
+    pub(super) fn integration(&mut self, path: &str, it: &file::Integration) -> Option<DesiredIntegration> {
+        let (routing_key, drawn) =
+            self.key(path, it.key.as_ref().map(|key| key.replace('-', "")).as_deref())?;
+        let cx = self.cx;
+        let vendor = self.field(path, "vendor", it.vendor.as_deref(), |name| cx.vendor_id(name));
+        let old_vendor = cx.state.integration_with_key(routing_key).and_then(|(_, known)| known.vendor);
+        let kind = it.kind.as_deref().unwrap_or(default_type(vendor.and_then(|id| cx.vendor(id))));
+        let kind = kind.parse::<IntegrationKind>().map_or(kind, |short| short.type_name()).into();
+        let setup = checked_setup(
+            self.cx.state,
+            self.cx.keyring,
+            self.cx.ids,
+            it.settings.clone(),
+            it.secret.as_deref(),
+        );
+        Some(DesiredIntegration {
+            name: it.name.trim().into(),
+            kind,
+            routing_key,
+            drawn,
+            // Only a real change needs the newest storage format.
+            vendor: vendor.filter(|vendor| Some(*vendor) != old_vendor),
+            setup: self.check(path, setup)?,
+        })
+    }
+}
+
+/// Checks settings and seals a secret, for a command.
+///
+/// # Errors
+/// The field that is invalid, and why.
+pub fn checked_setup(
+    state: &State,
+    keyring: &Keyring,
+    ids: &dyn Ids,
+    mut settings: Option<Settings>,
+    secret: Option<&str>,
+) -> Result<IntegrationSetup, String> {
+    if let Some(address) = settings.as_mut().and_then(|it| it.integration_email.as_mut())
+        && let Some(id) = placeholder_id(address)
+    {
+        let known = state.integration(id.into()).and_then(|(_, it)| it.settings.integration_email.clone());
+        *address = known.ok_or(
+            "integration_email: the value is redacted and unknown to this server; provide the actual address",
+        )?;
+    }
+    settings.as_ref().map(Translator::new).transpose()?;
+    let secret = secret.map(|plain| keyring.seal_signing_secret(plain, ids)).transpose();
+    Ok(IntegrationSetup {
+        settings: settings.map(Arc::new),
+        secret: secret.map_err(|error| format!("secret: {error}"))?,
+    })
+}

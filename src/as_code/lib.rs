@@ -1,0 +1,189 @@
+//! Configuration as code: exports a state, reads files, and finds what a file changes.
+//!
+//! All of it is pure: [`export()`] is a function of a state, [`read()`] of a file and a state, and [`changes`] of two
+//! files. A plan compares the exports before and after the rules have applied an update to a copy of the state, so it
+//! always matches what the update will do.
+//!
+//! Each kind of object has a file of its own here, and a line in `section`.
+
+mod business_service;
+mod effect;
+mod event_rule;
+mod forward;
+mod heartbeat;
+mod integration;
+mod object;
+pub mod orchestration;
+mod orchestration_plan;
+mod plan;
+mod policy;
+mod reader;
+pub mod sandbox;
+mod schedule;
+mod schedule_notes;
+mod service;
+mod tag;
+mod team;
+mod team_channel;
+#[cfg(test)]
+mod tests;
+pub mod text;
+mod user;
+mod webhook;
+mod window;
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+use pd_base::ids::Ids;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_domain::business_service::BusinessService;
+use pd_domain::desired::Deletion;
+use pd_domain::forward::Forward;
+use pd_domain::heartbeat::Heartbeat;
+use pd_domain::id::{PriorityId, UserId};
+use pd_domain::incidents::state::State;
+use pd_domain::incidents::table::Object;
+use pd_domain::maintenance::MaintenanceWindow;
+use pd_domain::policy::EscalationPolicy;
+use pd_domain::privacy::Viewer;
+use pd_domain::schedule::Schedule;
+use pd_domain::sealed::Sealed;
+use pd_domain::service::{RoutingKey, Service};
+use pd_domain::tag::Tag;
+use pd_domain::team::Team;
+use pd_domain::team_channel::TeamChannel;
+use pd_domain::user::User;
+use pd_domain::webhook::WebhookSubscription;
+use pd_pipeline::keyring::Keyring;
+use pd_wire::configuration::Configuration;
+
+use self::object::Section;
+
+pub use effect::{effects, to_wire as shift_changes};
+pub use event_rule::replaced_fields;
+pub use forward::requested_forward;
+pub use heartbeat::cron_of;
+pub use integration::checked_setup;
+pub use object::Unmanaged;
+pub use plan::{changes, digest};
+pub use reader::DesiredConfig;
+
+/// What exporting and reading need.
+#[derive(Clone, Copy, Debug)]
+pub struct ConfigContext<'a> {
+    pub state: &'a State,
+    /// Seals and opens contact data.
+    pub keyring: &'a Keyring,
+    /// Generates keys.
+    pub ids: &'a dyn Ids,
+    pub priorities: &'a BTreeMap<String, PriorityId>,
+    pub address_rules: &'a pd_channels::AddressRules,
+    /// Windows and layers that have ended by then are neither exported nor read.
+    pub now: Timestamp,
+}
+
+/// How files hold a kind; `None`: they do not.
+fn section(kind: Kind) -> Option<Section> {
+    Some(match kind {
+        Kind::User => Section::of::<User>(),
+        Kind::Team => Section::of::<Team>(),
+        Kind::TeamChannel => Section::of::<TeamChannel>(),
+        Kind::Schedule => Section::of::<Schedule>(),
+        Kind::Policy => Section::of::<EscalationPolicy>(),
+        Kind::Service => Section::of::<Service>(),
+        Kind::Heartbeat => Section::of::<Heartbeat>(),
+        Kind::EventRule => event_rule::SECTION,
+        Kind::Window => Section::of::<MaintenanceWindow>(),
+        Kind::Webhook => Section::of::<WebhookSubscription>(),
+        Kind::Forward => Section::of::<Forward>(),
+        Kind::BusinessService => Section::of::<BusinessService>(),
+        Kind::Tag => Section::of::<Tag>(),
+        Kind::Calendar | Kind::Feed | Kind::Token | Kind::Priority => return None,
+    })
+}
+
+/// In the order in which objects are created.
+fn sections() -> impl DoubleEndedIterator<Item = Section> {
+    Kind::ALL.iter().filter_map(|kind| section(*kind))
+}
+
+/// How addresses and secrets are exported.
+#[derive(Clone, Copy)]
+enum Secrets<'a> {
+    /// Addresses as this viewer may see them, and no secrets.
+    VisibleTo(&'a Viewer<'a>),
+    /// All addresses, a mark in place of each secret, and one in place of these keys.
+    Marked(&'a BTreeSet<String>),
+}
+
+/// Everything that files may hold, as this viewer may see it; each kind in order of names, parts in their own order.
+/// Secrets are left out. Keys are included: the API hides them in every answer to those who may not see them.
+pub fn export(cx: ConfigContext<'_>, viewer: &Viewer<'_>) -> Configuration {
+    export_all(cx, Secrets::VisibleTo(viewer))
+}
+
+/// The same with marks: one for each secret, so that a change of one is seen, and one for keys that were generated just
+/// now, because they are different each time.
+pub fn export_marked(cx: ConfigContext<'_>, generated_keys: &BTreeSet<String>) -> Configuration {
+    export_all(cx, Secrets::Marked(generated_keys))
+}
+
+fn export_all(cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Configuration {
+    let mut file = Configuration::default();
+    for section in sections() {
+        (section.export)(cx, secrets, &mut file);
+    }
+    file
+}
+
+/// Reads a file. A hidden value in it, as exports have them, stands for the existing one.
+///
+/// # Errors
+/// All errors, each with the object and the field.
+pub fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<DesiredConfig, Vec<String>> {
+    let mut reader = reader::Reader::new(cx, &file);
+    for section in sections() {
+        (section.read)(&mut reader, &mut file);
+    }
+    let mut unmanaged: Vec<_> = sections().rev().flat_map(|section| (section.unmanaged)(&reader)).collect();
+    // Contact methods come before users, and subteams before their parents.
+    unmanaged.sort_by_cached_key(|object| match object.deletion {
+        Deletion::User(_) => (2, Reverse(0)),
+        Deletion::Team(id) => (1, Reverse(cx.state.team_lineage(id).count())),
+        _ => (0, Reverse(0)),
+    });
+    reader.finish(unmanaged)
+}
+
+impl Secrets<'_> {
+    fn key(self, key: RoutingKey) -> Option<String> {
+        let key = key.to_string();
+        let is_marked = matches!(self, Self::Marked(generated) if generated.contains(&key));
+        Some(if is_marked { "(drawn)".to_owned() } else { key })
+    }
+}
+
+impl ConfigContext<'_> {
+    /// Contact data in clear.
+    fn open(self, user: &User, sealed: &Sealed) -> String {
+        self.keyring.open(&user.key, sealed).unwrap_or_else(|error| format!("({error})"))
+    }
+
+    fn email(self, id: UserId) -> String {
+        let user = self.state.users.get(&id);
+        user.map_or_else(|| id.to_string(), |user| self.open(user, &user.email))
+    }
+
+    /// The name of an object, or its id if it does not exist.
+    fn name<T: Object<Id: Display>>(self, id: T::Id) -> String {
+        T::table(self.state).get(&id).map_or_else(|| id.to_string(), |it| it.name().to_owned())
+    }
+}
+
+/// Changes with a secret, and tells nothing else of it.
+fn secret_mark(secret: &Sealed) -> String {
+    format!("(secret {})", secret.fingerprint.chars().take(8).collect::<String>())
+}

@@ -1,0 +1,116 @@
+//! An installation in memory that has nothing but one configuration. An import tries its result in it.
+
+use std::sync::Arc;
+
+use pd_base::ids::{Ids as _, SystemIds};
+use pd_base::time::Timestamp;
+use pd_domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
+use pd_domain::directions::Directions;
+use pd_domain::event::Event;
+use pd_domain::id::{IdKey, UserId};
+use pd_domain::incident::{Agent, Incident};
+use pd_domain::incidents::decide::{decide, dry_run_configuration, dry_run_event};
+use pd_domain::incidents::input::Input;
+use pd_domain::incidents::state::State;
+use pd_domain::service::RoutingKey;
+use pd_domain::triage::PRIORITIES;
+use pd_domain::user::{CONSOLE_ADDRESS, Role};
+use pd_pipeline::keyring::{self, Keyring};
+use pd_senders::events_v2::parse_sample;
+use pd_wire::configuration::{Configuration, Orchestration};
+use serde_json::Value;
+
+use crate::ConfigContext;
+
+/// The address of its first user, who is its last resort.
+const LAST_RESORT: &str = "last-resort@pd.invalid";
+const ID_KEY: IdKey = IdKey::new([1, 2]);
+
+pub struct Sandbox {
+    pub state: State,
+    pub keyring: Keyring,
+}
+
+impl Sandbox {
+    /// # Errors
+    /// The first thing that `pd apply` would refuse.
+    pub fn new(configuration: Configuration, now: Timestamp) -> Result<Self, String> {
+        // Nothing that it seals leaves memory.
+        let keyring = Keyring::new(Default::default());
+        let operation = Operation::Bootstrap(Box::new(bootstrap(&keyring).map_err(|it| it.to_string())?));
+        let id = SystemIds.uuid(now);
+        let command =
+            Command { id, actor: Actor::SERVER, accepted_at: now, idempotency_key: None, operation };
+        let state = decide(&State::default(), &[Input::Command(Box::new(command))], now).state;
+        let priorities =
+            (0..).zip(PRIORITIES).map(|(n, (name, ..))| (name.to_owned(), ID_KEY.priority(n))).collect();
+        let cx = ConfigContext {
+            state: &state,
+            keyring: &keyring,
+            ids: &SystemIds,
+            priorities: &priorities,
+            address_rules: &pd_channels::AddressRules::default(),
+            now,
+        };
+        let read =
+            crate::read(cx, configuration).map_err(|errors| errors.into_iter().next().unwrap_or_default())?;
+        let tried = dry_run_configuration(&state, Agent::Account, &read.desired, now);
+        for (name, result) in read.names.iter().zip(tried.results) {
+            result.map_err(|rejection| format!("{name}: {rejection}"))?;
+        }
+        Ok(Self { state: tried.state, keyring })
+    }
+
+    pub fn user(&self, email: &str) -> Option<UserId> {
+        self.state.users.with_unique_key(&self.keyring.fingerprint(email)).map(|user| user.id)
+    }
+
+    pub fn email(&self, id: UserId) -> String {
+        let user = self.state.users.get(&id);
+        user.and_then(|user| self.keyring.open(&user.key, &user.email).ok())
+            .unwrap_or_default()
+            .to_lowercase()
+    }
+
+    /// The incident that an event of Events v2 would open. The sandbox stays as it is.
+    pub fn incident(
+        &self,
+        key: RoutingKey,
+        mut event: Value,
+        directions: Option<Directions>,
+        at: Timestamp,
+    ) -> Option<Arc<Incident>> {
+        event.as_object_mut()?.insert("routing_key".to_owned(), key.as_str().into());
+        let event = Event { directions: directions.map(Arc::new), ..parse_sample(&event, at).ok()? };
+        dry_run_event(&self.state, &event, at).state.incidents.values().next().cloned()
+    }
+}
+
+/// Whether `pd apply` would accept this orchestration.
+pub fn accepts_orchestration(given: &Orchestration) -> bool {
+    let priority = |name: &str| {
+        (0..).zip(PRIORITIES).find(|(_, known)| known.0 == name).map(|(n, _)| ID_KEY.priority(n))
+    };
+    crate::orchestration::parse(&given.sets, given.catch_all.as_ref(), &priority)
+        .is_ok_and(|parsed| parsed.is_valid())
+}
+
+fn bootstrap(keyring: &Keyring) -> Result<Bootstrap, keyring::Error> {
+    let key = keyring.new_user_key(&SystemIds);
+    Ok(Bootstrap {
+        id_key: ID_KEY,
+        console: keyring.seal(&key, CONSOLE_ADDRESS, &SystemIds)?,
+        user: NewUser {
+            email: keyring.seal(&key, LAST_RESORT, &SystemIds)?,
+            key,
+            name: "the last resort".into(),
+            role: Role::Owner,
+            time_zone: "UTC".into(),
+            job_title: None,
+            description: None,
+            color: None,
+        },
+        routing_key: RoutingKey::from_random(SystemIds.key()),
+        token_sha256: "0".repeat(64).into(),
+    })
+}
