@@ -21,6 +21,7 @@ pub mod mutants;
 pub mod mutex;
 pub mod platform;
 pub mod recent;
+pub mod text;
 pub mod time;
 pub mod triage;
 pub mod zone;

@@ -2,14 +2,12 @@
 //!
 //! `tests/grammar.rs` checks every command against it.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 
-use crate::client::overview;
-use crate::session::read_stdin;
+use crate::help::overview;
 
 const VERB_SYNONYMS: [&[&str]; 4] =
     [&["create", "add"], &["delete", "remove", "rm"], &["list", "ls"], &["show", "view"]];
@@ -18,9 +16,6 @@ const FLAG_SYNONYMS: [&[&str]; 1] = [&["watch", "follow"]];
 
 /// Placeholders of options whose values are keywords, which never contain a comma. Names can, so `lookup` splits those.
 const KEYWORDS: [&str; 4] = ["STATUS", "CHANNEL", "KIND", "ACTION"];
-
-/// The names that PagerDuty's web app uses for roles, and their names in the API.
-const ROLE_SYNONYMS: [(&str, &str); 2] = [("responder", "limited_user"), ("manager", "user")];
 
 /// Adds the synonyms to a command and its subcommands. They are hidden, so that help shows one way to do a thing.
 pub(crate) fn apply(command: Command) -> Command {
@@ -74,45 +69,4 @@ pub(crate) fn expand_shortcut(problem: &clap::Error, args: &[OsString]) -> Optio
     };
     let replacement = replacement.iter().map(OsString::from);
     Some(before.iter().cloned().chain(replacement).chain(after.iter().cloned()).collect())
-}
-
-/// Text that was typed with or without quotes; a single `-` reads standard input.
-pub(crate) fn text(words: &[String]) -> anyhow::Result<String> {
-    if words == ["-"] { read_stdin() } else { Ok(words.join(" ")) }
-}
-
-/// A role's name in the API.
-pub(crate) fn role_name(typed: String) -> String {
-    let synonym = ROLE_SYNONYMS.iter().find(|(synonym, _)| *synonym == typed);
-    synonym.map_or(typed, |(_, role)| (*role).to_owned())
-}
-
-/// Any role; the server checks it.
-pub(crate) fn any_role() -> impl TypedValueParser<Value = String> {
-    clap::builder::StringValueParser::new().map(role_name)
-}
-
-/// One of these roles.
-pub(crate) fn role(roles: &'static [&'static str]) -> impl TypedValueParser<Value = String> {
-    let with_synonyms = |role: &&'static str| {
-        let synonyms = ROLE_SYNONYMS.iter().filter(|(_, name)| name == role).map(|(synonym, _)| *synonym);
-        PossibleValue::new(*role).aliases(synonyms)
-    };
-    PossibleValuesParser::new(roles.iter().map(with_synonyms)).map(role_name)
-}
-
-/// Offers these values in help and completion, but accepts any: for an argument that may also come last.
-#[derive(Clone)]
-pub(crate) struct Suggested(pub(crate) &'static [&'static str]);
-
-impl TypedValueParser for Suggested {
-    type Value = String;
-
-    fn parse_ref(&self, command: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<String, clap::Error> {
-        clap::builder::StringValueParser::new().parse_ref(command, arg, value)
-    }
-
-    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {
-        Some(Box::new(self.0.iter().copied().map(PossibleValue::new)))
-    }
 }

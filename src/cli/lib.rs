@@ -1,32 +1,19 @@
-//! The command line: one file per command, grouped as in `pd --help`.
+//! The command line: parses the arguments and runs a command.
 //!
-//! It knows a server only through `client`, except in the commands that run or repair one. `error` maps every error to
-//! its message, hint and exit code; `output` is the only place that writes.
+//! The client commands are in `pd-commands`. This crate has what needs the definition of every command (`help`,
+//! `complete`, `pick`), and the commands that need the server's code (`admin`, `import`).
 
-mod child;
-mod client;
-mod configuration;
-mod confirmation;
-mod dry_run;
-mod edit;
-mod error;
-mod global;
+mod admin;
+mod complete;
+mod completions;
 mod grammar;
-mod incidents;
-mod input;
-mod lookup;
-mod object;
-mod on_call;
-mod output;
+mod help;
+mod import;
 mod pagerduty_cli;
-mod references;
-mod server;
-mod services;
-mod session;
+mod pick;
 mod suggestions;
 #[cfg(test)]
 mod tests;
-mod time_args;
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -35,28 +22,30 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use pd_base::error_text::hide_passwords;
 use pd_client::Secret;
-
-use crate::client::{api, complete, completions, context, help, help_layout, man, overview, spool};
-use crate::configuration::{apply, audit, export, import, key, setup};
-use crate::incidents::{
-    ack, change, explain, link, list, log, merge, message, note, open, pick, resolve, responder, show,
+use pd_commands::client::{self, api, context, spool};
+use pd_commands::configuration::{self, apply, audit, export, key};
+use pd_commands::error::Exit;
+use pd_commands::global::{self, Global};
+use pd_commands::incidents::{
+    self, ack, change, explain, link, list, log, merge, message, note, open, resolve, responder, show,
     snooze, trigger, tui, unack, undo, update, wait, watch,
 };
-use crate::on_call::{
-    calendar, check, feed, oncall, overrides, policy, report, schedule, team, team_channel, user,
+use pd_commands::on_call::{
+    self, calendar, check, feed, oncall, overrides, policy, report, schedule, team, team_channel, user,
 };
-use crate::server::{
-    admin, backup, config, demo, doctor, drill, journal, recover, restore, serve, status, store,
+use pd_commands::output::{self, Output};
+use pd_commands::server::{drill, status};
+use pd_commands::services::{
+    self, change_event, exec, forward, heartbeat, ingest, integration, maintenance, route, rule, service,
+    simulate, webhook,
 };
-use crate::services::{
-    change_event, exec, forward, heartbeat, ingest, integration, maintenance, route, rule, service, simulate,
-    webhook,
+use pd_commands::session::Session;
+
+use self::admin::{
+    admin_token, backup, config, demo, doctor, journal, recover, restore, serve, setup, store,
 };
-use error::Exit;
-use global::Global;
-use output::Output;
+use self::help::{layout, man, overview};
 use pagerduty_cli::Translation;
-use session::Session;
 
 const QUICK_START: &str = "\
 On-call alerting that never loses an alert.
@@ -183,7 +172,7 @@ enum Command {
     Journal(journal::Args),
     Store(store::Args),
     Config(config::Args),
-    Admin(admin::Args),
+    Admin(admin_token::Args),
     Context(context::Args),
     Logout(client::login::Logout),
     Api(api::Args),
@@ -197,7 +186,7 @@ enum Command {
 fn definition() -> clap::Command {
     let command = Cli::command();
     let help = overview::template(&command);
-    help_layout::apply(command).help_template(help)
+    layout::apply(command).help_template(help)
 }
 
 fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
@@ -295,7 +284,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 
 fn execute(mut cli: Cli) -> ExitCode {
     let settled = cli.global.resolve_format();
-    let mut session = Session::new(cli.global);
+    let mut session = Session::new(cli.global).with_classifier(admin::classify_error);
     if let Err(complaint) = settled {
         return ExitCode::from(session.report_error(&complaint.into()).code());
     }
@@ -390,7 +379,7 @@ impl Command {
             Self::Journal(args) => journal::run(session.with_private_files(), args),
             Self::Store(args) => store::run(session.with_private_files(), args),
             Self::Config(args) => config::run(session, args),
-            Self::Admin(args) => admin::run(session, args),
+            Self::Admin(args) => admin_token::run(session, args),
             Self::Context(args) => context::run(session, args),
             Self::Login(args) => session.run_command(client::login::login, args),
             Self::Logout(args) => session.run_command(client::login::logout, args),

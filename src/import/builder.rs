@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use pd_base::address;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
+use pd_wire::configuration::seconds::{DAY, length};
 use pd_wire::configuration::{
     Configuration, ContactMethod, Level, NotificationRule, Policy, Schedule, Service, Target, Team, User,
 };
 
-use super::layers::{DAY, Part, length};
+use super::layers::Part;
 use crate::field::Field;
 use crate::proof::PROVED_FOR;
 use crate::routing::PastAlert;

@@ -2,14 +2,10 @@
 
 use pd_base::config;
 use pd_base::time::{Timestamp, parse_time_of_day};
-use pd_wire::configuration::{DAYS, DurationValue, Layer, Restriction};
+use pd_wire::configuration::seconds::{DAY, HOUR, WEEK};
+use pd_wire::configuration::{DAYS, DurationValue, Layer};
 
 use crate::Shift;
-
-/// In seconds.
-pub const HOUR: u64 = 3_600;
-pub const DAY: u64 = 24 * HOUR;
-pub const WEEK: u64 = 7 * DAY;
 
 /// One of the schedules that a schedule becomes.
 #[derive(Clone, Debug, Default)]
@@ -70,17 +66,6 @@ fn hours(layer: &Layer) -> Vec<(u64, u64)> {
         hours.extend(days.map(|(day, _)| (day * DAY + start, seconds(&it.duration))));
     }
     if hours.is_empty() { vec![(0, WEEK)] } else { hours }
-}
-
-/// `day` is 0 for Monday, or `None` for every day.
-pub fn restriction(day: Option<u64>, start: u64, seconds: u64) -> Restriction {
-    let start = format!("{:02}:{:02}:{:02}", start / HOUR % 24, start / 60 % 60, start % 60);
-    Restriction { day: day.map(|day| DAYS[(day % 7) as usize].to_owned()), start, duration: length(seconds) }
-}
-
-/// As people write it: `7d`.
-pub fn length(seconds: u64) -> DurationValue {
-    DurationValue::Text(config::exact_duration(std::time::Duration::from_secs(seconds)))
 }
 
 pub(crate) fn seconds(length: &DurationValue) -> u64 {

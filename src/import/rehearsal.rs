@@ -8,10 +8,11 @@ use pd_as_code::sandbox::Sandbox;
 use pd_base::time::Timestamp;
 use pd_domain::id::ObjectId;
 use pd_domain::schedule::{Override, Span, join_by_user};
+use pd_wire::configuration::seconds::DAY;
 use pd_wire::configuration::{Configuration, Schedule, Target};
 
 use crate::builder::TARGETS_MAX;
-use crate::layers::{DAY, add_shifts};
+use crate::layers::add_shifts;
 use crate::proof::{Difference, PROVED_FOR, Rendered, differences};
 use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 

@@ -14,10 +14,10 @@ use pd_domain::policy::DirectTarget;
 use pd_domain::user::Urgency;
 use pd_senders::opsgenie::responders::Directory;
 use pd_senders::{Translator, opsgenie};
+use pd_wire::configuration::seconds::DAY;
 use serde_json::Value;
 
 use crate::json::items;
-use crate::layers::DAY;
 use crate::rehearsal::Rehearsal;
 
 /// How far back a source's alerts are read, and how many of the latest.

@@ -2,17 +2,11 @@
 
 use std::time::Duration;
 
+use pd_base::text::is_control;
 use pd_base::time::Timestamp;
 use ratatui::style::Style;
 use ratatui::text::Span;
 use strum::VariantArray;
-
-/// Whether a terminal may act on `c`, or show the text around it in another order. Not the joiners U+200D and U+200C:
-/// Persian, many languages of India and emoji need them.
-pub fn is_control(c: char) -> bool {
-    c.is_control()
-        || matches!(c, '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
-}
 
 /// `text` on one line, with replacement characters for control characters.
 pub fn clean(text: &str) -> String {

@@ -7,6 +7,7 @@ mod catalog;
 mod duration;
 mod plan;
 mod policy;
+pub mod seconds;
 
 use std::collections::BTreeMap;
 

@@ -27,7 +27,11 @@ const BORDERS: &[(&str, &str, &[&str])] = &[
             "zone",
         ],
     ),
-    ("src/wire/", "pd_base::", &["access", "fields", "integration", "kind", "time", "triage"]),
+    (
+        "src/wire/",
+        "pd_base::",
+        &["access", "config::exact_duration", "fields", "integration", "kind", "time", "triage"],
+    ),
     // The stages exchange nothing but journal entries, and their loop knows neither.
     ("src/pipeline/stage/", "crate::", &["stage"]),
     ("src/pipeline/incidents/", "crate::", &["incidents", "door", "keyring", "stage"]),

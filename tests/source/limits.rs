@@ -443,7 +443,7 @@ const ROWS: &[(&str, &[Row])] = &[
                 "RESPONDER_CHANGES_MAX",
                 "their oldest are dropped",
             ),
-            ("total size of `pd apply` files", "cli/configuration/apply/files", "BYTES_MAX", REFUSED),
+            ("total size of `pd apply` files", "commands/configuration/apply/files", "BYTES_MAX", REFUSED),
         ],
     ),
     (
@@ -631,10 +631,10 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "CLI",
         &[
-            ("`--jq` expression length", "cli/output/jq", "CHARS_MAX", REFUSED),
-            ("`--jq` and `--template` memory", "cli/output/sandbox", "MEMORY_MAX", "the command fails"),
-            ("`--jq` and `--template` run time", "cli/output/sandbox", "TIMEOUT", "the command fails"),
-            ("`--jq` and `--template` output", "cli/output/jq", "OUTPUT_MAX", "the command fails"),
+            ("`--jq` expression length", "commands/output/jq", "CHARS_MAX", REFUSED),
+            ("`--jq` and `--template` memory", "commands/output/sandbox", "MEMORY_MAX", "the command fails"),
+            ("`--jq` and `--template` run time", "commands/output/sandbox", "TIMEOUT", "the command fails"),
+            ("`--jq` and `--template` output", "commands/output/jq", "OUTPUT_MAX", "the command fails"),
         ],
     ),
 ];

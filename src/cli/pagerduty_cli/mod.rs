@@ -11,7 +11,8 @@ mod rules;
 mod special;
 mod unsupported;
 
-use super::error::CliError;
+use pd_commands::error::CliError;
+
 use parser::{ParseError, ParsedArgs};
 use rules::{Rule, rules};
 use unsupported::UNSUPPORTED;

@@ -1,6 +1,7 @@
 //! Parses options of the other grammar as its own parser does.
 
-use super::super::error::CliError;
+use pd_commands::error::CliError;
+
 use super::rules::{COMMON, Flag, OptionMeaning, Rule, Takes};
 
 /// Parsed arguments, by what the table does with them.

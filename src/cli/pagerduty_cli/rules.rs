@@ -1,6 +1,8 @@
 //! The types of the table, and options that its rows share.
 
-use super::super::error::CliError;
+use OptionMeaning::{Common, CommonWords, From, Input, Place, Refuse, Words};
+use pd_commands::error::CliError;
+
 use super::parser::ParsedArgs;
 use super::{incidents, others};
 
@@ -70,8 +72,6 @@ pub(super) enum OptionMeaning {
     /// Not supported; what to do instead.
     Refuse(&'static str),
 }
-
-use OptionMeaning::{Common, CommonWords, From, Input, Place, Refuse, Words};
 
 pub(super) const fn flag(short: char, long: &'static str, takes: Takes, act: OptionMeaning) -> Flag {
     Flag { short: if short == ' ' { None } else { Some(short) }, long, takes, act }

@@ -1,8 +1,8 @@
 //! Translations that the table cannot express.
 
+use pd_commands::error::CliError;
 use serde_json::Value;
 
-use super::super::error::CliError;
 use super::parser::ParsedArgs;
 
 type Words = Result<Vec<String>, CliError>;

@@ -9,10 +9,10 @@
 use std::collections::BTreeSet;
 
 use clap::{Arg, ArgAction, Command, CommandFactory as _, FromArgMatches as _};
+use pd_commands::error::Exit;
 use strum::IntoEnumIterator as _;
 
 use super::super::Cli;
-use super::super::error::Exit;
 use super::shell_words;
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden");

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pd_wire::configuration::seconds::length;
 use pd_wire::configuration::{Policy, Service, Target};
 
 use super::{Account, Database, people};
 use crate::builder::{Builder, LEVELS_MAX, Step};
 use crate::field::{Field, id, items, number, text};
-use crate::layers::length;
 use crate::routes::UNSURE;
 
 /// How often each step of that kind repeats a chain.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_client::{Client, Error, Request};
+use pd_wire::configuration::seconds::DAY;
 use serde_json::Value;
 
 use crate::field::{self, Field};
 use crate::json::{id, items, number, text, time};
-use crate::layers::DAY;
 use crate::routing::{ALERTS_FOR, ALERTS_MAX};
 
 const PAGES_MAX: u64 = 1_000;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use jiff::civil::{DateTime, Time};
 use pd_base::time::{Timestamp, parse_local};
 use pd_base::zone::Zone;
+use pd_wire::configuration::seconds::{DAY, HOUR, WEEK, length, restriction};
 use pd_wire::configuration::{Layer, Restriction};
 
 use crate::Shift;
 use crate::field::{Field, given, id, items, number, text};
-use crate::layers::{DAY, HOUR, WEEK, length, restriction};
 
 const WEEKDAYS: [(&str, u64); 7] =
     [("MO", 0), ("TU", 1), ("WE", 2), ("TH", 3), ("FR", 4), ("SA", 5), ("SU", 6)];

@@ -6,6 +6,7 @@ use pd_base::integration::settings::{Opening, Settings, Templates};
 use pd_base::integration::{IntegrationKind, key_of_grafana_oncall};
 use pd_domain::expression::{Condition, Template};
 use pd_domain::user::Urgency;
+use pd_wire::configuration::seconds::length;
 use pd_wire::configuration::{Heartbeat, Integration, Service, Window};
 use serde_json::Value;
 
@@ -14,7 +15,6 @@ use super::{Account, Database, jinja, patterns};
 use crate::builder::Builder;
 use crate::field::{Field, given, text, time};
 use crate::json;
-use crate::layers::length;
 use crate::routes::{Before, Route};
 use crate::routing::{PastAlert, Reached};
 

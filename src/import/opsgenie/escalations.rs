@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use pd_base::kind::Kind;
+use pd_wire::configuration::seconds::{WEEK, length};
 use pd_wire::configuration::{Layer, Policy, Schedule, Service, Target};
 
 use super::teams::default_route;
@@ -10,7 +11,7 @@ use super::{delay, description, find};
 use crate::Shift;
 use crate::builder::{Builder, Step};
 use crate::field::{Field, given, id, items, number, text, time};
-use crate::layers::{Part, WEEK, length};
+use crate::layers::Part;
 
 /// How deep teams, escalations and schedules are followed through each other.
 pub(super) const DEPTH_MAX: usize = 4;

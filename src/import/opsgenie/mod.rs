@@ -20,13 +20,14 @@ mod tests;
 use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;
 use pd_senders::opsgenie::responders::ID_MARK;
+use pd_wire::configuration::seconds::{DAY, HOUR};
 
-pub use self::fetch::{Account, fetch};
-pub use self::keys::Keys;
 use crate::TranslatedAccount;
 use crate::builder::Builder;
 use crate::field::{Field, given, id, items, number, text};
-use crate::layers::{DAY, HOUR};
+
+pub use self::fetch::{Account, fetch};
+pub use self::keys::Keys;
 
 /// Leaves room for the id.
 const DESCRIPTION_CHARS_MAX: usize = 9_000;

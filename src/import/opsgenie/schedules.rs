@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use pd_base::time::Timestamp;
+use pd_wire::configuration::seconds::{DAY, HOUR, WEEK, length, restriction};
 use pd_wire::configuration::{DAYS, Layer, Restriction, Schedule};
 
 use super::escalations::{DEPTH_MAX, members};
@@ -10,7 +11,7 @@ use super::{description, find};
 use crate::Shift;
 use crate::builder::Builder;
 use crate::field::{Field, given, id, items, number, text, time};
-use crate::layers::{DAY, HOUR, Part, WEEK, add_layer, add_shifts, fits, length, restriction};
+use crate::layers::{Part, add_layer, add_shifts, fits};
 
 /// The parts that have the layers of each rotation, by its id: one for each user who is on call at the same time.
 type Seats = BTreeMap<String, Vec<usize>>;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use pd_base::kind::Kind;
+use pd_wire::configuration::seconds::{DAY, length};
 use pd_wire::configuration::{Heartbeat, Rule, Service, Window};
 
 use super::conditions::{DEFAULT_PRIORITY, Part, Test};
@@ -13,7 +14,6 @@ use super::teams::{Flow, one_team};
 use super::{Keys, description, in_seconds};
 use crate::builder::Builder;
 use crate::field::{Field, given, id, items, text, time};
-use crate::layers::{DAY, length};
 
 /// The names of each integration's service and of itself, by its id.
 pub(super) type Places = BTreeMap<String, (String, String)>;

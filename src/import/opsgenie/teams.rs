@@ -3,6 +3,7 @@
 use pd_domain::event::ellipsis;
 use pd_domain::rule::NAME_CHARS_MAX;
 use pd_senders::opsgenie::TEAMS_DETAIL;
+use pd_wire::configuration::seconds::{DAY, length};
 use pd_wire::configuration::{Rule, Service};
 
 use super::conditions::{Filter, Test, filter};
@@ -11,7 +12,6 @@ use super::rewrites::{self, Alert, Rewrite, policy_filter};
 use super::{delay, enabled};
 use crate::builder::Builder;
 use crate::field::{Field, given, items, text};
-use crate::layers::{DAY, length};
 use crate::routes::{Before, RULES_MAX, Route, UNSURE, checked};
 
 /// What decides about the alerts of a team, or of another responder.

@@ -3,11 +3,11 @@
 use jiff::civil::DateTime;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
+use pd_wire::configuration::seconds::{DAY, HOUR, WEEK};
 use pd_wire::configuration::{DAYS, DurationValue, Layer, Restriction};
 use serde_json::Value;
 
 use crate::json::{items, text, time};
-use crate::layers::{DAY, HOUR, WEEK};
 
 /// Limits of a layer: its users, and the length of its turns in seconds.
 const USERS_MAX: u64 = 100;

@@ -2,9 +2,10 @@
 
 use pd_base::address::{self, PhoneNumber};
 use pd_base::time::Timestamp;
+use pd_wire::configuration::seconds::{DAY, HOUR};
 use pd_wire::configuration::{ContactMethod, DurationValue, Layer, Policy, Schedule};
 
-use crate::layers::{DAY, HOUR, seconds};
+use crate::layers::seconds;
 
 /// The only time zones that it takes, by region.
 const ZONES: [(&str, &str); 8] = [

@@ -11,12 +11,13 @@ mod tests;
 use std::collections::BTreeMap;
 
 use pd_base::time::{Timestamp, parse_time_of_day};
+use pd_wire::configuration::seconds::{DAY, WEEK};
 use pd_wire::configuration::{
     Configuration, ContactMethod, DAYS, Layer, Policy, Restriction, Schedule, Service, Target, Team, User,
 };
 
 use self::hcl::{Writer, quoted};
-use crate::layers::{DAY, WEEK, seconds};
+use crate::layers::seconds;
 
 const HEAD: &str = r#"terraform {
   required_version = ">= 1.7"

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use pd_domain::analysis::check::{FindingKind, Rendered, check};
 use pd_domain::schedule::Span;
+use pd_wire::configuration::seconds::DAY;
 use serde_json::{Value, json};
 
 use super::account::{account, escalation, filter, minutes, step, user, who, with};
 use super::{Imported, import, now};
-use crate::layers::{DAY, seconds};
+use crate::layers::seconds;
 
 /// 5 January is day 0.
 fn day(number: u64) -> String {

@@ -1,0 +1,258 @@
+//! `pd demo`: runs a temporary server with a small team and a scripted story of incidents.
+
+mod actors;
+mod server;
+mod story;
+
+use std::io::{IsTerminal as _, Write as _};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use pd_base::clock::Clock;
+use pd_commands::child;
+use pd_commands::error::{CliError, Exit};
+use pd_commands::incidents::open::{open_browser, sign_in_link};
+use pd_commands::output::{Tone, escape_json};
+use pd_commands::session::Session;
+use rustix::process::Signal;
+use tokio::process::{Child, Command};
+use tokio::signal::unix::{Signal as Signals, SignalKind, signal};
+
+use actors::Actors;
+use server::Server;
+use story::{Pace, STORY};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd demo
+
+  Print the scenario at double speed, then exit:
+  $ pd demo --no-tui --speed 2 --exit
+
+To connect from another terminal, use the PD_CONFIG path that the demo prints:
+  PD_CONFIG=/tmp/pd-demo-…/config.toml pd list";
+
+/// Shown before the first step; the user may already do something.
+const BEGINS: &str = "you are ann, on call with bob and carol. This panel shows what is happening at your online shop. \
+     Feel free to explore: press ? for keyboard shortcuts, or q to quit";
+/// Shown after the last step.
+const ENDS: &str = "End of the scenario. The server is still running, so you can acknowledge, resolve and trigger \
+     incidents.";
+
+/// How long the terminal UI may take to restore the terminal.
+const VIEW_EXIT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Run a demo server
+///
+/// Plays a major incident with a small team, from the first page to the postmortem. The server uses a temporary directory and a free
+/// local port. Pages only go to the server console, and everything is removed on exit.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Print the scenario instead of opening the terminal UI
+    #[arg(long)]
+    no_tui: bool,
+    /// Do not open the web app in a browser
+    #[arg(long)]
+    no_browser: bool,
+    /// Playback speed multiplier
+    #[arg(long, value_name = "TIMES", default_value = "1", value_parser = story::pace)]
+    speed: Pace,
+    /// Exit when the scenario ends instead of waiting for Ctrl-C
+    #[arg(long)]
+    exit: bool,
+}
+
+pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?;
+    runtime.block_on(run_demo(session, args))
+}
+
+/// Starts the server, runs the story, and stops the server.
+async fn run_demo(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let clock = session.clock().clone();
+    let mut ends = EndSignals::listen()?;
+    let name = format!("pd-demo-{}", &session.fresh_key()[20..]);
+    let mut server = tokio::select! {
+        biased;
+        () = ends.next() => return Ok(Exit::Interrupted),
+        server = Server::start(&*clock, &name) => server?,
+    };
+    let came = tokio::select! {
+        biased;
+        () = ends.next() => Ok(Exit::Ok),
+        came = run_story(session, &args, &mut server) => came,
+    };
+    server.stop(&*clock).await;
+    came
+}
+
+/// Runs the story until it ends or the server exits.
+async fn run_story(session: &mut Session, args: &Args, server: &mut Server) -> anyhow::Result<Exit> {
+    let contexts = server.contexts();
+    let cast = actors::prepare(session, &contexts, args.speed).await?;
+    let view = !args.no_tui && std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
+    if std::io::stdout().is_terminal() && !args.no_browser && !args.exit {
+        let url = sign_in_link(cast.owner(), "/app/").await?;
+        // Some browsers return only when they are closed.
+        std::thread::spawn(move || open_browser(&url));
+    }
+    let came = tokio::select! {
+        biased;
+        how = server.wait_for_exit() => Err(how),
+        came = async {
+            if view { show(session, args, &cast, &contexts).await } else { print_story(session, args, &cast, &contexts).await }
+        } => Ok(came),
+    };
+    came.unwrap_or_else(|how| {
+        let message = format!("the demo server exited unexpectedly: {how}\n{}", server.last_log_lines());
+        Err(CliError::failed(message).into())
+    })
+}
+
+/// Prints the story line by line.
+async fn print_story(
+    session: &mut Session,
+    args: &Args,
+    cast: &Actors,
+    contexts: &Path,
+) -> anyhow::Result<Exit> {
+    let said = format!(
+        "A demo server is running with users ann, bob and carol. Try it from another terminal:\n  \
+         PD_CONFIG={0} pd list\n  PD_CONFIG={0} pd open\n",
+        contexts.display()
+    );
+    if session.out.is_text() {
+        session.out.text(&said)?;
+    } else {
+        session.out.note(&said);
+    }
+    let clock = session.clock().clone();
+    run_steps(&*clock, cast, args.speed, |at, says| line(session, at, says)).await?;
+    if args.exit {
+        return Ok(Exit::Ok);
+    }
+    session.out.note(&format!("{ENDS} Press Ctrl-C to stop it."));
+    std::future::pending().await
+}
+
+fn line(session: &mut Session, at: u64, says: &str) -> anyhow::Result<()> {
+    let text = if session.out.is_text() {
+        format!("{}  {says}", Tone::Faint.paint(&format!("{:>2}:{:02}", at / 60, at % 60)))
+    } else {
+        escape_json(&serde_json::json!({"at_seconds": at, "says": says}).to_string())
+    };
+    Ok(session.out.text(&text)?)
+}
+
+/// Runs each step at its time, and passes on its text when it is done.
+async fn run_steps(
+    clock: &dyn Clock,
+    cast: &Actors,
+    pace: Pace,
+    mut says: impl FnMut(u64, &str) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let began = clock.monotonic();
+    for step in STORY {
+        let due = began + pace.scale(Duration::from_secs(step.at));
+        clock.sleep(due.saturating_sub(clock.monotonic())).await;
+        cast.perform_action(step.action).await?;
+        says(step.at, step.text)?;
+    }
+    Ok(())
+}
+
+/// Shows the story in the terminal UI, and ends with it.
+async fn show(session: &mut Session, args: &Args, cast: &Actors, contexts: &Path) -> anyhow::Result<Exit> {
+    let path = contexts.with_file_name("story");
+    let mut told = std::fs::File::create(&path).context("cannot write the scenario file")?;
+    let mut tell =
+        |at: u64, says: &str| writeln!(told, "{at}\t{says}").context("cannot write the scenario file");
+    tell(0, BEGINS)?;
+    let mut view = TuiProcess::open(contexts, &path)?;
+    let clock = session.clock().clone();
+    let mut broken = None;
+    let story = async {
+        if let Err(error) = run_steps(&*clock, cast, args.speed, &mut tell).await {
+            broken = Some(error);
+        } else if args.exit {
+            return;
+        } else if let Err(error) = tell(STORY.last().map_or(0, |step| step.at), ENDS) {
+            broken = Some(error);
+        }
+        std::future::pending().await
+    };
+    let ended = tokio::select! {
+        biased;
+        ended = view.child.wait() => Some(ended.context("failed to wait for the TUI process")?),
+        () = story => None,
+    };
+    view.stop(&*clock).await;
+    if let Some(error) = broken {
+        return Err(error);
+    }
+    match ended {
+        Some(status) if !status.success() => {
+            Err(CliError::failed(format!("the TUI exited unexpectedly: {status}")).into())
+        }
+        _ => Ok(Exit::Ok),
+    }
+}
+
+/// `pd tui` on the demo's server. Dropping it sends SIGTERM, so that it restores the terminal.
+struct TuiProcess {
+    child: Child,
+}
+
+impl TuiProcess {
+    fn open(contexts: &Path, story: &Path) -> anyhow::Result<Self> {
+        let program = std::env::current_exe().context("cannot locate the pd binary")?;
+        let mut command = Command::new(program);
+        command.args(["tui", "--story"]).arg(story).env("PD_CONFIG", contexts).env("PD_CONTEXT", "local");
+        // These would point it to another server.
+        for name in ["PD_URL", "PD_TOKEN", "PD_ROUTING_KEY"] {
+            command.env_remove(name);
+        }
+        Ok(Self { child: command.spawn().context("failed to start the TUI")? })
+    }
+
+    async fn stop(&mut self, clock: &dyn Clock) {
+        child::stop(&mut self.child, VIEW_EXIT_TIMEOUT, clock).await;
+    }
+}
+
+impl Drop for TuiProcess {
+    fn drop(&mut self) {
+        child::send(child::pid(&self.child), Signal::TERM);
+    }
+}
+
+/// The signals that end the demo.
+struct EndSignals {
+    interrupt: Signals,
+    terminate: Signals,
+    hang_up: Signals,
+}
+
+impl EndSignals {
+    fn listen() -> anyhow::Result<Self> {
+        let watch = |kind| signal(kind).context("cannot install signal handlers");
+        Ok(Self {
+            interrupt: watch(SignalKind::interrupt())?,
+            terminate: watch(SignalKind::terminate())?,
+            hang_up: watch(SignalKind::hangup())?,
+        })
+    }
+
+    async fn next(&mut self) {
+        tokio::select! {
+            _ = self.interrupt.recv() => {}
+            _ = self.terminate.recv() => {}
+            _ = self.hang_up.recv() => {}
+        }
+    }
+}

@@ -1,0 +1,458 @@
+//! `pd setup`: questions, a plan, and a test page.
+
+mod ask;
+mod first_user;
+mod in_words;
+mod machine;
+mod server_settings;
+
+use std::time::Duration;
+
+use pd_base::address;
+use pd_base::encoding::shell_quote;
+use pd_base::integration::IntegrationKind;
+use pd_client::{Client, Secret};
+use pd_commands::configuration::{apply, export};
+use pd_commands::dry_run::DryRun;
+use pd_commands::error::{CliError, Exit};
+use pd_commands::on_call::schedule::create::new_layer;
+use pd_commands::on_call::team;
+use pd_commands::on_call::user::create::{add_wakers, new_user};
+use pd_commands::on_call::user::{contact, invite};
+use pd_commands::output::escape;
+use pd_commands::session::Session;
+use pd_commands::time_args::{self, WallClock};
+use pd_wire::configuration::seconds::{DAY, WEEK, length};
+use pd_wire::configuration::{
+    Configuration, Grouping, Integration, Layer, Level, Policy, Rule, Schedule, Service, Target, User,
+};
+use pd_wire::endpoints;
+
+use self::ask::ask;
+use self::first_user::FirstUser;
+use self::server_settings::ServerSettings;
+use crate::admin::serve::InstallationArgs;
+
+const WARNINGS_RULE: &str = "page on warnings";
+
+/// Longer than the 5 minutes after which Alertmanager and Grafana send the next alerts of a group.
+const GROUPING_WINDOW: Duration = Duration::from_mins(10);
+
+/// How long to wait for the first certificate.
+const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Set up a team by answering ten questions
+///
+/// Shows a plan, creates users, a schedule, an escalation policy and a service, and sends a test page. You take over
+/// the initial user that the server created on first start, as long as it is the last resort and its only contact method
+/// is the console. Otherwise, you are added as a separate user. Without a terminal, answers are read from standard
+/// input, one per line.
+///
+/// No token is needed on the server host. If the server configuration is writable, setup also asks for the public URL
+/// and notification providers, saves them, and restarts the service.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd setup\n  $ pd setup --dry-run")]
+pub(crate) struct Args {
+    #[command(flatten)]
+    place: InstallationArgs,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+struct Answers {
+    lines: Configuration,
+    /// Who has given them.
+    person: User,
+    service: String,
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if args.dry.is_set() && !session.has_target() {
+        return plan_without_server(session);
+    }
+    machine::sign_in(session, &args.place)?;
+    let client = session.client().await?;
+    let known = export::current(&client).await?;
+    let Answers { lines, person, service } = questions(session, &known)?;
+    let file = machine::config_file(&args.place, &client).filter(|_| ask::has_more_answers());
+    let settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
+    let first_user = FirstUser::find(&client, &known, &person).await?;
+    if args.dry.is_set() {
+        apply::apply_lines(session, &client, lines.clone(), true).await?;
+    } else {
+        apply::apply_quietly(&client, lines.clone(), true).await?;
+    }
+    if let Some(url) = client.target().urls.first() {
+        session.out.note(&format!("server: {url}"));
+    }
+    session.out.note(&in_words::describe(&lines));
+    session.out.note(
+        "events with severity info (such as Opsgenie P5) are low urgency, and new users get those by email only; \
+         all other events are high urgency",
+    );
+    session.out.note(&escape(&format!(
+        "to make warnings low urgency as well: pd rule remove '{WARNINGS_RULE}' --service {}",
+        shell_quote(&service)
+    )));
+    let is_known = known.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(&person.email));
+    if first_user.is_none() && !is_known {
+        session.out.note(&escape(&format!(
+            "{} will be added as a separate user, because the initial user has already been set up or replaced",
+            person.name
+        )));
+    }
+    let of_server = settings.as_ref().and_then(ServerSettings::describe);
+    first_user
+        .iter()
+        .map(|it| it.describe(&person))
+        .chain(of_server.clone())
+        .for_each(|text| session.out.note(&text));
+    if let Some(warning) =
+        in_words::unreachable(&lines, &provided_channels(&client, settings.as_ref()).await?)
+    {
+        session.out.warn(&warning);
+    }
+    if args.dry.is_set() {
+        return Ok(Exit::Ok);
+    }
+    if !session.out.confirm("Apply this plan?")? {
+        return Err(CliError::failed("canceled; no changes were made").into());
+    }
+    // First what is most likely to fail, and can be taken back.
+    let mut needs_restart = false;
+    if let Some(settings) = settings.filter(|_| of_server.is_some()) {
+        needs_restart = !machine::is_service(&settings.file);
+        configure_server(session, &client, &settings).await?;
+    }
+    let client = session.client().await?;
+    let is_new =
+        |email: &String| !known.users.iter().flatten().any(|user| user.email.eq_ignore_ascii_case(email));
+    let emails = lines.users.iter().flatten().map(|user| user.email.clone());
+    let teammates: Vec<_> = emails.filter(|email| *email != person.email && is_new(email)).collect();
+    create_team(session, &client, lines, first_user, &person).await?;
+    let (client, user) = (session.client().await?, person.email);
+    remember_routing_key(session, &client, &service).await?;
+    session.out.note(&escape(&format!(
+        "to connect your monitoring: pd integration show {} monitoring",
+        shell_quote(&service)
+    )));
+    session.out.note(&escape(&format!("sending a test page to {user}")));
+    let tested = contact::test(session, contact::Test { user: Some(user.clone()), wait: None }).await?;
+    if needs_restart {
+        session.out.warn(&escape(&format!(
+            "the test page did not use the new configuration; restart the server, then run `pd user test {user}`"
+        )));
+    } else if tested != Exit::Ok {
+        session.out.note(&escape(&format!(
+            "setup is complete, but the test page was not sent; configure a notification provider, then \
+             run `pd user test {user}`"
+        )));
+    }
+    offer_invitations(session, &client, &teammates).await?;
+    session.out.note(
+        "run `pd check` to see who cannot be reached yet, and `pd user contact add` to add contact methods",
+    );
+    Ok(tested)
+}
+
+/// Reading the server's configuration takes a token, and a dry run must not create one.
+fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
+    let Answers { lines, .. } = questions(session, &Configuration::default())?;
+    apply::print_lines(session, &lines)?;
+    session.out.note(&in_words::describe(&lines));
+    session
+        .out
+        .note("you are not signed in, so this plan was not checked against a server; no changes were made");
+    Ok(Exit::Ok)
+}
+
+/// Teammates cannot sign in or add a phone until they are invited.
+async fn offer_invitations(session: &mut Session, client: &Client, emails: &[String]) -> anyhow::Result<()> {
+    if emails.is_empty() {
+        return Ok(());
+    }
+    if session.out.can_prompt()
+        && session.out.confirm(&escape(&format!("Invite {} now?", emails.join(", "))))?
+    {
+        invite::send(session, client, emails, false).await?;
+    } else {
+        session.out.note(&escape(&format!("to invite your team: pd user invite {}", emails.join(" "))));
+    }
+    Ok(())
+}
+
+/// The channels that have a provider, now or by the settings.
+async fn provided_channels(
+    client: &Client,
+    settings: Option<&ServerSettings>,
+) -> anyhow::Result<Vec<String>> {
+    let providers = client.one(&endpoints::GET_STATUS.call()).await?.into_inner().process.providers;
+    let mut channels: Vec<_> = providers.into_iter().map(|provider| provider.channel).collect();
+    if let Some(deliver) = settings.map(ServerSettings::config).transpose()?.map(|config| config.deliver) {
+        channels.extend(deliver.email.map(|_| "email".to_owned()));
+        channels.extend(deliver.twilio.map(|_| "sms".to_owned()));
+    }
+    Ok(channels)
+}
+
+async fn create_team(
+    session: &mut Session,
+    client: &Client,
+    lines: Configuration,
+    first_user: Option<FirstUser>,
+    person: &User,
+) -> anyhow::Result<()> {
+    let Some(first_user) = first_user else {
+        return apply::apply_lines(session, client, lines, false).await.map(drop);
+    };
+    first_user.rename(client, person).await?;
+    apply::apply_lines(session, client, lines, false).await?;
+    first_user.finish(client, person).await?;
+    if first_user.is_taken_over() {
+        machine::become_owner(session, client, &person.email).await?;
+    }
+    Ok(())
+}
+
+/// So that `pd trigger` works in a context that has no key yet.
+async fn remember_routing_key(session: &mut Session, client: &Client, service: &str) -> anyhow::Result<()> {
+    if client.target().routing_key.is_some() {
+        return Ok(());
+    }
+    let id = pd_commands::lookup::id(client, pd_base::kind::Kind::Service, service).await?;
+    let request = endpoints::LIST_INTEGRATIONS.call_at(&id);
+    let integrations = client.many::<pd_wire::rest::integration::Integration>(&request).await?;
+    let key = integrations.first().map(|it| Secret::new(&it.integration_key));
+    machine::change_context(session, client, |context| context.routing_key = key)
+}
+
+async fn configure_server(
+    session: &mut Session,
+    client: &Client,
+    settings: &ServerSettings,
+) -> anyhow::Result<()> {
+    settings.write()?;
+    if !machine::is_service(&settings.file) {
+        session.out.note("configuration saved; restart the server to apply it");
+        return Ok(());
+    }
+    if !machine::restart_service() {
+        settings.take_back()?;
+        machine::restart_service();
+        let message = "the server failed to start with the new configuration, so the previous one was restored; no \
+             team was created";
+        return Err(CliError::refused(message, "run `journalctl -u pd` for details").into());
+    }
+    session.out.note("configuration saved and server restarted");
+    let config = settings.config()?;
+    machine::change_context(session, client, |context| context.urls = vec![machine::local_url(&config)])?;
+    match &config.acme {
+        Some(acme) => wait_for_certificate(session, &acme.domain).await,
+        None => Ok(()),
+    }
+}
+
+/// Pages go out without one, so this only reports.
+async fn wait_for_certificate(session: &mut Session, domain: &str) -> anyhow::Result<()> {
+    let (client, began) = (session.client().await?, session.clock().monotonic());
+    let problem = loop {
+        let process = client.one(&endpoints::GET_STATUS.call()).await?.into_inner().process;
+        if process.safeguards.is_some_and(|it| it.certificate_until.is_some()) {
+            session.out.note(&format!("obtained a TLS certificate for {domain}"));
+            return Ok(());
+        }
+        match process.hints.into_iter().find(|hint| hint.contains(domain)) {
+            Some(hint) => break escape(&hint),
+            None if session.clock().monotonic() - began > CERTIFICATE_TIMEOUT => {
+                break "no TLS certificate has been issued yet".to_owned();
+            }
+            None => session.clock().sleep(Duration::from_secs(1)).await,
+        }
+    };
+    session.out.warn(&format!(
+        "{problem}; make sure that {domain} resolves to this machine and port 443 is open. The server will \
+         keep retrying"
+    ));
+    Ok(())
+}
+
+fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Answers> {
+    let now = session.now();
+    let taken = known
+        .teams
+        .iter()
+        .flatten()
+        .map(|it| &it.name)
+        .chain(known.schedules.iter().flatten().map(|it| &it.name));
+    let taken: Vec<_> = taken.chain(known.escalation_policies.iter().flatten().map(|it| &it.name)).collect();
+    let name = ask(session, "1. What is your team called?", "ops", |it| unused(it, &taken))?;
+    let clock = ask(
+        session,
+        "2. What time zone is the team in?",
+        time_args::local_zone().iana_name().unwrap_or("UTC"),
+        |it| WallClock::of(Some(it), None, now),
+    )?;
+    let zone = clock.zone_name()?;
+    // Users who exist keep their rules, unless these reach only the console.
+    let user = |typed: &str| {
+        new_user(typed.trim(), zone).map(|new| {
+            known
+                .users
+                .iter()
+                .flatten()
+                .find(|it| it.email.eq_ignore_ascii_case(&new.email) && !first_user::has_console_only(it))
+                .cloned()
+                .unwrap_or(new)
+        })
+    };
+    let first = ask(session, "3. What is your name and email? (e.g. Ann <ann@example.org>)", "", user)?;
+    let first =
+        ask(session, "4. How do you want to be paged? (ntfy topic URL or phone number)", "email", |it| {
+            woken_by(first.clone(), it)
+        })?;
+    let others: Vec<User> =
+        ask(session, "5. Who else is in the rotation? (comma-separated emails)", "", |it| {
+            it.split([',', ';']).filter(|it| !it.trim().is_empty()).map(user).collect()
+        })?;
+    let person = first.clone();
+    let users: Vec<_> =
+        [first].into_iter().chain(others.into_iter().filter(|it| it.email != person.email)).collect();
+    let emails: Vec<_> = users.iter().map(|it| it.email.clone()).collect();
+    let (turn, working_days) = ask(
+        session,
+        "6. How long is a shift? (week, day, working day, or a duration such as 12h)",
+        "week",
+        turn,
+    )?;
+    let layer =
+        ask(session, "7. When is the handoff?", if turn == WEEK { "monday 09:00" } else { "09:00" }, |it| {
+            new_layer(emails.clone(), turn, it, &clock)
+        })?;
+    let wait = ask(
+        session,
+        "8. How long before an unacknowledged incident escalates to the whole team?",
+        "15m",
+        seconds,
+    )?;
+    let taken: Vec<_> = known.services.iter().flatten().map(|it| &it.name).collect();
+    let service =
+        ask(session, "9. What is your first service called?", "production", |it| unused(it, &taken))?;
+    let sender = ask(
+        session,
+        "10. Where do its alerts come from? (alertmanager, grafana, zabbix, datadog, …)",
+        "webhook",
+        sender,
+    )?;
+
+    let levels = [vec![Target::schedule(&name)], vec![Target::team(&name)]]
+        .into_iter()
+        .map(|targets| Level { delay: length(wait), targets, ..Level::default() })
+        .collect();
+    let (teams, layers) = (Some(vec![name.clone()]), vec![Layer { working_days, ..layer }]);
+    let own_service = first_user::own_service(known, &name);
+    let mut lines = Configuration {
+        users: Some(users),
+        schedules: Some(vec![Schedule {
+            name: name.clone(),
+            description: None,
+            time_zone: zone.to_owned(),
+            teams: teams.clone(),
+            layers,
+        }]),
+        escalation_policies: Some(vec![Policy {
+            name: name.clone(),
+            num_loops: 1,
+            teams,
+            levels,
+            ..Policy::default()
+        }]),
+        services: Some(vec![Service {
+            name: service.clone(),
+            escalation_policy: name.clone(),
+            urgency: Some("severity_based".to_owned()),
+            grouping: grouping(sender),
+            integrations: Some(vec![Integration {
+                name: "monitoring".to_owned(),
+                kind: Some(sender.name().to_owned()),
+                ..Integration::default()
+            }]),
+            // By severity alone, warnings would be quiet, too. That is for the team to choose.
+            event_rules: Some(vec![Rule {
+                name: WARNINGS_RULE.to_owned(),
+                when: Some("severity == 'warning'".to_owned()),
+                severity: Some("error".to_owned()),
+                ..Rule::default()
+            }]),
+            ..Service::default()
+        }]),
+        teams: Some(vec![team::new_team(name, emails)]),
+        ..Configuration::default()
+    };
+    lines.services.get_or_insert_default().extend(own_service);
+    Ok(Answers { lines, person, service })
+}
+
+fn unused(name: &str, taken: &[&String]) -> anyhow::Result<String> {
+    if taken.iter().any(|it| it.to_lowercase() == name.to_lowercase()) {
+        return Err(
+            CliError::usage(format!("`{}` already exists", escape(name)), "choose another name").into()
+        );
+    }
+    Ok(name.to_owned())
+}
+
+fn woken_by(mut user: User, answer: &str) -> anyhow::Result<User> {
+    if answer.starts_with(['+', '0']) {
+        address::phone(answer, None)?;
+        add_wakers(&mut user, Some(answer), None);
+    } else if answer.contains('@') && !answer.contains("://") {
+        if !answer.eq_ignore_ascii_case(&user.email) {
+            anyhow::bail!(CliError::usage(
+                format!("email pages go to {}", escape(&user.email)),
+                "press Enter to use that address; you can add another later with `pd user contact add`"
+            ));
+        }
+    } else if !answer.replace('-', "").eq_ignore_ascii_case("email") {
+        add_wakers(&mut user, None, Some(&address::url(answer)?));
+    }
+    Ok(user)
+}
+
+/// In seconds, and whether only working days count.
+fn turn(answer: &str) -> anyhow::Result<(u64, bool)> {
+    Ok(match answer.to_lowercase().trim_start_matches("a ") {
+        "week" | "weekly" => (WEEK, false),
+        "day" | "daily" => (DAY, false),
+        words if words.starts_with("work") => (DAY, true),
+        other => (seconds(other)?, false),
+    })
+}
+
+fn seconds(answer: &str) -> anyhow::Result<u64> {
+    Ok(time_args::length(answer)
+        .map_err(|hint| CliError::usage(format!("invalid duration `{}`", escape(answer)), hint))?
+        .as_secs())
+}
+
+/// These senders have an alert for each host, whose class is the name of their rule. Of others, the class may mean anything.
+fn grouping(sender: IntegrationKind) -> Option<Grouping> {
+    matches!(sender, IntegrationKind::Alertmanager | IntegrationKind::Grafana).then(|| Grouping {
+        fields: Some(vec!["class".to_owned()]),
+        within: Some(length(GROUPING_WINDOW.as_secs())),
+        any: false,
+    })
+}
+
+fn sender(answer: &str) -> anyhow::Result<IntegrationKind> {
+    let kind: IntegrationKind = answer
+        .parse()
+        .map_err(|hint| CliError::usage(format!("unknown alert source `{}`", escape(answer)), hint))?;
+    if kind == IntegrationKind::Email {
+        return Err(CliError::usage(
+            "an email integration requires its own address",
+            "choose another alert source for now, and add email later (see `pd integration add --help`)",
+        )
+        .into());
+    }
+    Ok(kind)
+}

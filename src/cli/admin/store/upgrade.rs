@@ -1,0 +1,57 @@
+//! `pd store upgrade`: switches stored data to the newest format.
+
+use pd_commands::dry_run::DryRun;
+use pd_commands::error::{CliError, Exit};
+use pd_commands::session::Session;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::status::Format;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd store upgrade --dry-run
+  $ pd store upgrade";
+
+/// Upgrade the data to the newest storage format
+///
+/// On PostgreSQL and Cassandra, run this once after every server has been upgraded. Older releases cannot read the data
+/// afterward. Until you run it, paging continues, and features that need the new format are rejected. A server on SQLite
+/// upgrades automatically, after writing a backup to its data directory.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(super) struct Args {
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let status = client.one(&endpoints::GET_STATUS.call()).await?;
+    // The first release reports no formats.
+    let format = status.format.max(1);
+    let newest = status.target_format();
+    let now = session.now();
+    // The server checks this too, but not in a dry run, and not if it is itself the outdated one.
+    if let Some(reason) = status.upgrade_blocker() {
+        return Err(CliError::failed(reason).into());
+    }
+    if !status.is_upgrade_pending() {
+        let version = Format { version: format };
+        session.out.object(
+            "format",
+            &version,
+            |_| format!("the data is already in storage format {format}, the newest that the running servers support"),
+            now,
+        )?;
+        return Ok(Exit::Ok);
+    }
+    let wanted = Format { version: newest };
+    let what = format!("upgrade the data from storage format {format} to {newest}");
+    if let Some(exit) = args.dry.report(session, "format", &wanted, &what)? {
+        return Ok(exit);
+    }
+    let switched = client.submit(endpoints::SET_FORMAT.send(One(wanted))).await?;
+    let said = |_: &_| format!("upgraded the data to storage format {}", switched.version);
+    session.out.object("format", &switched, said, now)?;
+    Ok(Exit::Ok)
+}

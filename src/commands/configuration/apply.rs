@@ -1,0 +1,237 @@
+//! `pd apply`: applies configuration files.
+
+pub mod files;
+mod plan;
+
+use std::io::IsTerminal as _;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use pd_base::text::count_of;
+use pd_client::{Client, Timeouts};
+use pd_wire::configuration::{Apply, Configuration, Plan};
+use pd_wire::endpoint::Endpoint;
+use pd_wire::endpoints::{APPLY, APPLY_ON_CALL};
+use pd_wire::rest::envelope::One;
+
+use crate::error::{CliError, Exit};
+use crate::incidents::still_paging;
+use crate::output::escape;
+use crate::session::Session;
+
+pub use files::Files;
+pub use plan::{describe as describe_plan, effect as describe_move, summary as summarize_plan};
+
+/// Checking and storing a large configuration takes the server some time.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The endpoints differ in which objects they accept, and so in the access that they require.
+pub(crate) type ApplyEndpoint = Endpoint<(), Apply, One<Plan>>;
+
+const EXAMPLES: &str = "\
+Examples:
+  Preview the changes and who they affect:
+  $ pd apply -f oncall.toml --dry-run
+
+  Apply all .toml and .json files in a directory:
+  $ pd apply -f oncall/
+
+  Also remove objects that are not in the files:
+  $ pd apply -f oncall/ --prune
+
+  In CI, without prompting:
+  $ pd apply -f oncall/ --prune --yes
+
+  Copy the configuration to another installation:
+  $ pd export | pd apply -f - --context other";
+
+/// Apply configuration files
+///
+/// Reads users, schedules, escalation policies, services, event rules and maintenance windows from TOML, JSON or YAML
+/// files and compares them with the server's configuration. Shows the changes, including their effect on who is on
+/// call, and applies them.
+///
+/// Everything is validated first. If there is an error, pd reports the file, object and field, and changes nothing.
+/// Applying is idempotent, and never affects overrides, snoozes or incidents.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// File, directory of .toml and .json files, or `-` for standard input (repeatable)
+    #[arg(short, long = "file", value_name = "FILE|DIR|-", required_unless_present = "bare_files")]
+    files: Vec<PathBuf>,
+    /// The same without `-f`
+    #[arg(value_name = "FILE", hide = true)]
+    bare_files: Vec<PathBuf>,
+    /// Show changes without making them
+    #[arg(long)]
+    dry_run: bool,
+    /// Remove objects missing from the files (only for object types that the files contain)
+    #[arg(long)]
+    prune: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    yes: bool,
+    /// Exit with code 3 if there is nothing to do
+    #[arg(long)]
+    error_unchanged: bool,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let paths = [args.files, args.bare_files].concat();
+    let files = Files::read(&paths)?;
+    for skipped in files.skipped.iter().filter(|skipped| !paths.contains(skipped)) {
+        let file = escape(&skipped.display().to_string());
+        session.out.note(&format!("skipped {file}: a YAML file is read only if you name it with -f"));
+    }
+    let wish = ApplyOptions { dry_run: args.dry_run, prune: args.prune, yes: args.yes };
+    let client = session.client().await?;
+    let done = plan_and_apply(session, &client, &files, wish).await?;
+    Ok(if done.changes.is_empty() && args.error_unchanged { Exit::Unchanged } else { Exit::Ok })
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ApplyOptions {
+    pub dry_run: bool,
+    /// Remove objects that are not in the files.
+    pub prune: bool,
+    /// Skip the confirmation prompt.
+    pub yes: bool,
+}
+
+/// Shows the plan, asks for confirmation if it removes anything, and applies it.
+pub async fn plan_and_apply(
+    session: &mut Session,
+    client: &Client,
+    files: &Files,
+    wish: ApplyOptions,
+) -> anyhow::Result<Plan> {
+    let dry =
+        submit(client, APPLY, files, Apply { dry_run: true, prune: wish.prune, ..Apply::default() }).await?;
+    let now = session.now();
+    if wish.dry_run || dry.changes.is_empty() {
+        show(session, &dry, wish.dry_run, now)?;
+        still_paging::after_disabling_by_name(session, client, &plan::disabled_services(&dry)).await;
+        return Ok(dry);
+    }
+    let removed = dry.changes.iter().filter(|change| plan::removes(change)).count();
+    if removed > 0 && !wish.yes {
+        if session.out.is_text() {
+            session.out.text(&plan::describe(&dry))?;
+        }
+        confirm(session, removed)?;
+    }
+    let sets_window = dry.changes.iter().any(plan::sets_window);
+    let windows_before = if sets_window { still_paging::open_windows(client).await } else { None };
+    let done = submit(
+        client,
+        APPLY,
+        files,
+        Apply { prune: wish.prune, expect: Some(dry.digest.clone()), ..Apply::default() },
+    )
+    .await?;
+    let shown_already = removed > 0 && !wish.yes && session.out.is_text();
+    if shown_already {
+        session.out.text(&plan::summary(&done, false))?;
+        show_notes(session, &done);
+    } else {
+        show(session, &done, false, now)?;
+    }
+    if let Some(before) = windows_before {
+        still_paging::after_windows(session, client, &before).await;
+    }
+    still_paging::after_disabling_by_name(session, client, &plan::disabled_services(&done)).await;
+    Ok(done)
+}
+
+/// Applies what a command has put together. A dry run also prints it as lines for a file.
+pub async fn apply_lines(
+    session: &mut Session,
+    client: &Client,
+    lines: Configuration,
+    dry_run: bool,
+) -> anyhow::Result<Exit> {
+    let endpoint = if lines.is_on_call_only() { APPLY_ON_CALL } else { APPLY };
+    let files = Files::from_configuration(lines);
+    let plan = Plan {
+        unnamed: Vec::new(),
+        ..submit(client, endpoint, &files, Apply { dry_run, ..Apply::default() }).await?
+    };
+    show(session, &plan, dry_run, session.now())?;
+    if dry_run {
+        print_lines(session, &files.configuration)?;
+    }
+    Ok(Exit::Ok)
+}
+
+/// Applies it without a word.
+pub async fn apply_quietly(client: &Client, lines: Configuration, dry_run: bool) -> anyhow::Result<Plan> {
+    submit(client, APPLY, &Files::from_configuration(lines), Apply { dry_run, ..Apply::default() }).await
+}
+
+pub fn print_lines(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
+    if session.out.is_prose() {
+        session.out.text(&format!(
+            "\n# Equivalent configuration for `pd apply`:\n{}",
+            super::export::toml_of(lines)?
+        ))?;
+    }
+    Ok(())
+}
+
+pub(crate) fn show(
+    session: &mut Session,
+    plan: &Plan,
+    dry_run: bool,
+    now: pd_base::time::Timestamp,
+) -> anyhow::Result<()> {
+    let describe =
+        |_: &crate::output::TimeFormat| format!("{}{}", plan::describe(plan), plan::summary(plan, dry_run));
+    session.out.object("plan", plan, describe, now)?;
+    show_notes(session, plan);
+    Ok(())
+}
+
+pub fn show_notes(session: &mut Session, plan: &Plan) {
+    for note in &plan.notes {
+        session.out.note(&format!("note: {}", escape(note)));
+    }
+    for email in &plan.former_users {
+        session
+            .out
+            .note(&format!("warning: {} was offboarded or deleted, and gets access again", escape(email)));
+    }
+}
+
+fn confirm(session: &mut Session, removed: usize) -> anyhow::Result<()> {
+    if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
+        let message = format!(
+            "cannot remove {} without confirmation: not running in a terminal",
+            count_of(removed, "object")
+        );
+        return Err(CliError::usage(message, "check the plan with --dry-run, then add --yes").into());
+    }
+    if session.out.confirm(&format!("Remove {}?", count_of(removed, "object")))? {
+        Ok(())
+    } else {
+        Err(CliError::failed("canceled; no changes were made").into())
+    }
+}
+
+/// `how` has all but the configuration.
+pub async fn submit(
+    client: &Client,
+    endpoint: ApplyEndpoint,
+    files: &Files,
+    how: Apply,
+) -> anyhow::Result<Plan> {
+    let request = endpoint.send(Apply { configuration: files.configuration.clone(), ..how });
+    let patient = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
+    match patient.call(&request).await {
+        Ok(answer) => Ok(answer.json::<One<Plan>>()?.0),
+        Err(pd_client::Error::Refused { status: 400, errors, .. }) if !errors.is_empty() => {
+            let lines: Vec<String> = errors.iter().map(|error| files.locate(error)).collect();
+            Err(CliError::failed(lines.join("\n")).into())
+        }
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,386 @@
+//! Configuration files: finds, reads and merges them (TOML, JSON or YAML), and remembers where each object came from.
+
+use std::collections::BTreeMap;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use pd_base::config::find_hidden_space;
+use pd_base::encoding;
+use pd_base::kind::Kind;
+use pd_wire::configuration::{self, Configuration};
+use serde_json::{Value, json};
+
+use crate::error::CliError;
+
+/// Limits of the number of files, and of their total size in bytes.
+const FILES_MAX: usize = 1_000;
+const BYTES_MAX: u64 = 12 << 20;
+/// Maximum depth of nested directories.
+const DEPTH_MAX: usize = 8;
+
+/// The merged files, and where each object came from.
+#[derive(Debug, Default)]
+pub struct Files {
+    pub(crate) configuration: Configuration,
+    /// The objects by the name of their kind, while files are read.
+    lists: BTreeMap<String, Vec<Value>>,
+    /// File of each object, which is named as in errors: `services["api"]`.
+    origins: BTreeMap<String, String>,
+    /// YAML files that were found in directories, and not read.
+    pub(crate) skipped: Vec<PathBuf>,
+}
+
+impl Files {
+    /// For a configuration that did not come from files.
+    pub fn from_configuration(configuration: Configuration) -> Self {
+        Self { configuration, ..Self::default() }
+    }
+
+    /// Reads files, directories of them, and `-`.
+    pub(crate) fn read(paths: &[PathBuf]) -> anyhow::Result<Self> {
+        let mut files = Self::default();
+        let mut left = BYTES_MAX;
+        for path in paths {
+            if path.as_os_str() == "-" {
+                let mut bytes = Vec::new();
+                let stdin = std::io::stdin().lock();
+                let read = stdin.take(left + 1).read_to_end(&mut bytes);
+                let text = read.and_then(|_| encoding::decode_strict(bytes, None));
+                let text = text.map_err(|error| unreadable(Path::new("standard input"), &error))?;
+                if text.trim().is_empty() {
+                    let hint = "check the command that writes to it; nothing was changed";
+                    return Err(CliError::usage("standard input is empty", hint).into());
+                }
+                files.add("standard input", &text, guess(&text), &mut left)?;
+                continue;
+            }
+            reject_spreadsheet(path)?;
+            let mut found = Vec::new();
+            find(path, 0, &mut found, &mut files.skipped)?;
+            if found.is_empty() {
+                let message = format!("no .toml or .json files found in {}", path.display());
+                return Err(CliError::usage(
+                    message,
+                    "specify a file, or a directory that contains configuration files",
+                )
+                .into());
+            }
+            for file in found {
+                let size = std::fs::metadata(&file).map_err(|error| unreadable(&file, &error))?.len();
+                if size > left {
+                    return Err(too_much().into());
+                }
+                let text = encoding::read_file(&file).map_err(|error| unreadable(&file, &error))?;
+                let form = FileFormat::by_name(&file).unwrap_or_else(|| guess(&text));
+                files.add(&file.display().to_string(), &text, form, &mut left)?;
+            }
+        }
+        // A failed export leaves an empty file, which would match any server.
+        if files.lists.is_empty() {
+            let hint = "check the command that wrote the input; nothing was changed";
+            return Err(CliError::usage("the input contains no configuration", hint).into());
+        }
+        files.configuration =
+            from_json(&json!(std::mem::take(&mut files.lists))).map_err(CliError::failed)?;
+        Ok(files)
+    }
+
+    fn add(&mut self, origin: &str, text: &str, form: FileFormat, left: &mut u64) -> anyhow::Result<()> {
+        *left = left.checked_sub(text.len() as u64).ok_or_else(too_much)?;
+        let part = parse(text, form).map_err(|error| CliError::failed(format!("{origin}: {error}")))?;
+        let part = serde_json::to_value(part)?;
+        let named = names(&part);
+        for name in &named {
+            if let Some(other) = self.origins.get(name).filter(|other| *other != origin) {
+                let message = format!("{origin}: {name}: already defined in {other}");
+                return Err(CliError::failed(message).into());
+            }
+        }
+        self.origins.extend(named.into_iter().map(|name| (name, origin.to_owned())));
+        for (kind, objects) in part.as_object().into_iter().flatten() {
+            let all = self.lists.entry(kind.clone()).or_default();
+            all.extend(objects.as_array().into_iter().flatten().cloned());
+        }
+        Ok(())
+    }
+
+    /// Adds the file to an error about one of its objects.
+    pub(crate) fn locate(&self, error: &str) -> String {
+        let about = self.origins.iter().filter(|(name, _)| error.starts_with(*name));
+        // The longest match: a name may begin with another one.
+        match about.max_by_key(|(name, _)| name.len()) {
+            Some((_, origin)) => format!("{origin}: {error}"),
+            None => error.to_owned(),
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FileFormat {
+    Toml,
+    Json,
+    Yaml,
+}
+
+impl FileFormat {
+    /// By the file name's extension, in any letter case.
+    fn by_name(file: &Path) -> Option<Self> {
+        match file.extension()?.to_str()?.to_ascii_lowercase().as_str() {
+            "json" => Some(Self::Json),
+            "toml" => Some(Self::Toml),
+            "yaml" | "yml" => Some(Self::Yaml),
+            _ => None,
+        }
+    }
+}
+
+/// TOML never starts with a brace, and has no colon after its first name.
+fn guess(text: &str) -> FileFormat {
+    let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let first = lines.next().unwrap_or_default();
+    let named = first.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || c == '_');
+    match first.chars().next() {
+        Some('{') => FileFormat::Json,
+        _ if first == "---" || (named.len() < first.len() && named.starts_with(':')) => FileFormat::Yaml,
+        _ => FileFormat::Toml,
+    }
+}
+
+/// Points to `pd import` for the files that it reads.
+fn reject_spreadsheet(path: &Path) -> Result<(), CliError> {
+    let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
+    let file = encoding::shell_quote(&path.display().to_string());
+    let hint = match extension.as_str() {
+        "ics" => format!("use `pd import rota {file}` for shifts, or `pd calendar` for time off"),
+        "csv" | "tsv" | "xlsx" | "xls" | "ods" => {
+            format!("use `pd import people {file}` or `pd import rota {file}`")
+        }
+        _ => return Ok(()),
+    };
+    Err(CliError::usage(format!("{file} is not a configuration file"), hint))
+}
+
+fn too_much() -> CliError {
+    CliError::usage("the total size of the files exceeds 12 MiB", "apply them separately")
+}
+
+fn unreadable(path: &Path, error: &std::io::Error) -> anyhow::Error {
+    let hint = match error.kind() {
+        std::io::ErrorKind::InvalidData => "files must be encoded as UTF-8 or UTF-16",
+        _ => "check the path and file permissions",
+    };
+    CliError::usage(format!("cannot read {}: {error}", path.display()), hint).into()
+}
+
+/// The file itself, or the .toml and .json files of a directory, sorted by name; hidden ones are skipped.
+fn find(
+    path: &Path,
+    depth: usize,
+    found: &mut Vec<PathBuf>,
+    skipped: &mut Vec<PathBuf>,
+) -> anyhow::Result<()> {
+    let kind = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
+    if !kind.is_dir() {
+        found.push(path.to_owned());
+        return Ok(());
+    }
+    let entries = std::fs::read_dir(path).map_err(|error| unreadable(path, &error))?;
+    let mut paths = Vec::new();
+    for entry in entries {
+        paths.push(entry.map_err(|error| unreadable(path, &error))?.path());
+    }
+    paths.sort();
+    for path in paths {
+        let hidden = path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'));
+        // YAML files in a directory mostly belong to other programs: they are read only if they are named.
+        let fits = matches!(FileFormat::by_name(&path), Some(FileFormat::Toml | FileFormat::Json));
+        if !hidden && !path.is_dir() && FileFormat::by_name(&path) == Some(FileFormat::Yaml) {
+            skipped.push(path.clone());
+        }
+        if hidden || (!path.is_dir() && !fits) || (path.is_dir() && depth >= DEPTH_MAX) {
+            continue;
+        }
+        find(&path, depth + 1, found, skipped)?;
+        if found.len() > FILES_MAX {
+            let message = format!("too many files (the limit is {FILES_MAX})");
+            return Err(CliError::usage(message, "specify a directory with fewer files").into());
+        }
+    }
+    Ok(())
+}
+
+pub fn parse(text: &str, form: FileFormat) -> Result<Configuration, String> {
+    parse_as(text, form).map_err(|error| match find_hidden_space(text) {
+        Some(cause) => format!("{error}\n  {cause}"),
+        None => error,
+    })
+}
+
+fn parse_as(text: &str, form: FileFormat) -> Result<Configuration, String> {
+    let value = match form {
+        FileFormat::Json => serde_json::from_str(text).map_err(|error| format!("invalid JSON: {error}"))?,
+        FileFormat::Yaml => serde_saphyr::from_str(text).map_err(|error| {
+            format!("invalid YAML: {}", error.to_string().lines().next().unwrap_or_default())
+        })?,
+        FileFormat::Toml => {
+            let value: toml::Value =
+                toml::from_str::<toml::Table>(text).map(toml::Value::Table).map_err(|error| {
+                    let line = error.span().map(|span| text[..span.start].matches('\n').count() + 1);
+                    let line = line.map(|line| format!(" (line {line})")).unwrap_or_default();
+                    format!("invalid TOML: {}{line}", error.message().lines().next().unwrap_or_default())
+                })?;
+            toml_to_json(value)
+        }
+    };
+    // An empty YAML file means the same as an empty TOML file.
+    if value.is_null() && matches!(form, FileFormat::Yaml) {
+        return Ok(Configuration::default());
+    }
+    from_json(&value)
+}
+
+/// Every file format goes through JSON, because each further deserializer of this large type slows down the build.
+pub(crate) fn from_json(value: &Value) -> Result<Configuration, String> {
+    serde_path_to_error::deserialize(value).map_err(|error| {
+        let path = object_path(value, &error.path().to_string());
+        format!("{path}: {}", error.into_inner())
+    })
+}
+
+/// Replaces the index in `services[3].urgency` by the service's name, if it has one.
+fn object_path(value: &Value, path: &str) -> String {
+    let named = path.split_once('[').and_then(|(kind, rest)| {
+        let (index, rest) = rest.split_once(']')?;
+        let item = &value[kind][index.parse::<usize>().ok()?];
+        let name = item["name"].as_str().or(item["email"].as_str()).or(item["description"].as_str())?;
+        Some(format!("{kind}[\"{name}\"]{rest}"))
+    });
+    named.unwrap_or_else(|| if path == "." { "the file".to_owned() } else { path.to_owned() })
+}
+
+/// Times of TOML become strings.
+fn toml_to_json(value: toml::Value) -> Value {
+    match value {
+        toml::Value::String(text) => Value::String(text),
+        toml::Value::Integer(number) => number.into(),
+        toml::Value::Float(number) => number.into(),
+        toml::Value::Boolean(is) => is.into(),
+        toml::Value::Datetime(at) => Value::String(at.to_string()),
+        toml::Value::Array(items) => items.into_iter().map(toml_to_json).collect(),
+        toml::Value::Table(parts) => {
+            parts.into_iter().map(|(name, value)| (name, toml_to_json(value))).collect()
+        }
+    }
+}
+
+/// The objects of a file, named as in errors.
+fn names(part: &Value) -> Vec<String> {
+    let named = |(kind, field): (Kind, Option<&str>)| {
+        let kind = kind.names().plural;
+        let Some(objects) = part[kind].as_array() else { return Vec::new() };
+        let Some(field) = field else { return vec![kind.to_owned()] };
+        let names = objects.iter().filter_map(|object| object[field].as_str());
+        names.map(|name| format!("{kind}[\"{}\"]", name.trim())).collect()
+    };
+    configuration::kinds().flat_map(named).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use super::*;
+
+    fn files(all: &[(&str, &str)]) -> anyhow::Result<Files> {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, text) in all {
+            let path = folder.path().join(name);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+        }
+        Files::read(&[folder.path().to_owned()])
+    }
+
+    #[test]
+    fn a_folder_is_read_whole_and_errors_are_located() {
+        let both = files(&[
+            ("b.toml", "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\n"),
+            ("deep/a.json", r#"{"users": [{"email": "ann@example.org", "name": "Ann"}]}"#),
+            (".hidden.toml", "nonsense"),
+            ("README.md", "nonsense"),
+            ("c.yaml", "nonsense"),
+        ])
+        .unwrap();
+        assert!(matches!(&both.skipped[..], [only] if only.ends_with("c.yaml")));
+        assert_eq!(both.configuration.users.as_ref().unwrap()[0].name, "Ann");
+        assert_eq!(both.configuration.schedules, None);
+        assert!(both.locate("services[\"api\"].urgency: bad").contains("b.toml: services"));
+        assert!(both.locate("users[\"ann@example.org\"].role: bad").contains("a.json: users"));
+        assert_eq!(both.locate("elsewhere: bad"), "elsewhere: bad");
+    }
+
+    #[test]
+    fn what_is_wrong_is_told_with_file_object_and_field() {
+        let check = |name: &str, text: &str, parts: &[&str]| {
+            let error = files(&[(name, text)]).unwrap_err().to_string();
+            for part in parts {
+                assert!(error.contains(part), "{text}: {error}");
+            }
+        };
+        check("a.toml", "[[services]]\nname = \n", &["a.toml: invalid TOML", "line 2"]);
+        check("a.json", "{", &["a.json: invalid JSON"]);
+        check(
+            "a.toml",
+            "[[service]]\n",
+            &["a.toml: service: unknown field `service`, expected one of `users`"],
+        );
+        check(
+            "a.toml",
+            "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\nurgncy = \"high\"\n",
+            &["services[\"api\"].urgncy: unknown field `urgncy`"],
+        );
+        check(
+            "a.toml",
+            "[[schedules]]\nname = \"primary\"\n",
+            &["schedules[\"primary\"]", "missing field `time_zone`"],
+        );
+        check("a.toml", "[[users]]\nemail = 5\nname = \"Ann\"\n", &["users[\"Ann\"].email: invalid type"]);
+        check("a.md", "", &["no .toml or .json files found"]);
+    }
+
+    #[test]
+    fn the_same_in_every_form() {
+        let json = r#"{"services": [{"name": "Kühlung", "escalation_policy": "default"}]}"#;
+        let toml = "# all of it\n[[services]]\nname = \"Kühlung\"\nescalation_policy = \"default\"\n";
+        let yaml = "# all of it\nservices:\n  - name: Kühlung\n    escalation_policy: default\n";
+        for (text, form) in [(json, FileFormat::Json), (toml, FileFormat::Toml), (yaml, FileFormat::Yaml)] {
+            assert_eq!(guess(text), form, "{text}");
+            assert_eq!(parse(text, form), parse(json, FileFormat::Json), "{text}");
+        }
+        assert_eq!(FileFormat::by_name(Path::new("a.b.YML")), Some(FileFormat::Yaml));
+        assert!(
+            files(&[("compose.yaml", "services: {}")]).is_err(),
+            "files of other programs are skipped in a directory"
+        );
+    }
+
+    #[test]
+    fn nothing_may_be_in_two_files() {
+        let text = "[[services]]\nname = \"api\"\nescalation_policy = \"default\"\n";
+        let error = files(&[("a.toml", text), ("b.toml", text)]).unwrap_err().to_string();
+        assert!(
+            error.contains("b.toml: services[\"api\"]: already defined in") && error.ends_with("a.toml"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn times_of_toml_are_read_as_they_are_written() {
+        let text = "[[schedules]]\nname = \"p\"\ntime_zone = \"UTC\"\n[[schedules.layers]]\nname = \"l\"\n\
+                    users = []\nrotation_start = 2026-01-05T09:00:00\nturn = \"7d\"\nend = 2027-01-01T00:00:00Z\n";
+        let read = parse(text, FileFormat::Toml).unwrap();
+        let layer = &read.schedules.unwrap()[0].layers[0];
+        assert_eq!(layer.rotation_start, "2026-01-05T09:00:00");
+        assert_eq!(layer.end.as_deref(), Some("2027-01-01T00:00:00Z"));
+    }
+}

@@ -1,0 +1,37 @@
+//! `--dry-run`: looks up the named objects and shows changes without making them.
+
+use serde::Serialize;
+
+use super::error::Exit;
+use super::session::Session;
+
+#[derive(Debug, Clone, Copy, clap::Args)]
+pub struct DryRun {
+    /// Show changes without making them
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl DryRun {
+    pub fn is_set(self) -> bool {
+        self.dry_run
+    }
+
+    /// In a dry run, prints what would be done and returns the exit status; otherwise `None`.
+    ///
+    /// `thing` is printed in formats for programs: the body that would be sent, or the affected object.
+    pub fn report(
+        self,
+        session: &mut Session,
+        kind: &str,
+        thing: &impl Serialize,
+        what: &str,
+    ) -> anyhow::Result<Option<Exit>> {
+        if !self.dry_run {
+            return Ok(None);
+        }
+        let now = session.now();
+        session.out.object(kind, thing, |_| format!("would {what}"), now)?;
+        Ok(Some(Exit::Ok))
+    }
+}

@@ -1,0 +1,250 @@
+//! `set` and `edit` of configuration objects, declared once for all kinds that files hold.
+//!
+//! Both change the object as files have it, and apply that. So they show the plan of `pd apply`, with its effect on shifts.
+
+mod editor;
+pub mod on_call;
+pub mod services;
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_client::Client;
+use pd_wire::configuration::seconds::length;
+use pd_wire::configuration::{Apply, Configuration, DurationValue, Plan, Rename};
+use pd_wire::endpoints::{APPLY, APPLY_WITHOUT_USERS};
+
+use crate::configuration::apply::{self, Files};
+use crate::configuration::export;
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::object::takes;
+use crate::on_call::effect::Consent;
+use crate::output::escape;
+use crate::session::Session;
+
+pub(crate) use self::editor::edit_lines;
+
+/// An object as files hold it.
+pub(crate) trait InFile: Clone + PartialEq {
+    const KIND: Kind;
+    const LIST: fn(&mut Configuration) -> &mut Option<Vec<Self>>;
+    /// What files know it by.
+    const NAME: fn(&mut Self) -> &mut String;
+}
+
+/// Implements [`InFile`]: each type with its kind, its list and its name.
+macro_rules! in_file {
+    ($($type:ty: $kind:ident, $list:ident, $name:ident;)+) => {$(
+        impl InFile for $type {
+            const KIND: Kind = Kind::$kind;
+            const LIST: fn(&mut Configuration) -> &mut Option<Vec<Self>> = |file| &mut file.$list;
+            const NAME: fn(&mut Self) -> &mut String = |it| &mut it.$name;
+        }
+    )+};
+}
+
+in_file! {
+    pd_wire::configuration::User: User, users, email;
+    pd_wire::configuration::Team: Team, teams, name;
+    pd_wire::configuration::TeamChannel: TeamChannel, team_channels, name;
+    pd_wire::configuration::Schedule: Schedule, schedules, name;
+    pd_wire::configuration::Policy: Policy, escalation_policies, name;
+    pd_wire::configuration::Service: Service, services, name;
+    pd_wire::configuration::Heartbeat: Heartbeat, heartbeats, name;
+    pd_wire::configuration::Window: Window, maintenance_windows, description;
+    pd_wire::webhook::WebhookInFile: Webhook, webhook_subscriptions, description;
+    pd_wire::rest::forward::ForwardSettings: Forward, forwards, name;
+}
+
+/// The options of `set` for one kind.
+pub(crate) trait Fields: clap::Args {
+    type Object: InFile;
+    /// Command lines, each on a line that begins with `  $ `.
+    const EXAMPLES: &'static str;
+
+    async fn change(
+        self,
+        object: &mut Self::Object,
+        session: &Session,
+        client: &Client,
+    ) -> anyhow::Result<()>;
+}
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Command<F: Fields> {
+    #[command(about = format!("Update {}", with_article(F::Object::KIND)))]
+    #[command(after_long_help = format!("Examples:\n{}", F::EXAMPLES), mut_arg("object", takes(F::Object::KIND)))]
+    Set {
+        /// Name or ID
+        object: String,
+        /// New name
+        #[arg(long, value_name = "NEW")]
+        name: Option<String>,
+        #[command(flatten)]
+        fields: F,
+        #[command(flatten)]
+        dry: DryRun,
+    },
+    Edit(Edit<F::Object>),
+}
+
+#[derive(Debug, clap::Args)]
+#[command(about = format!("Edit {} in your editor", with_article(T::KIND)), long_about = None)]
+#[command(after_long_help = format!("Examples:\n  $ pd {} edit shop", T::KIND.names().command.unwrap_or_default()))]
+#[command(mut_arg("object", takes(T::KIND)))]
+pub(crate) struct Edit<T: InFile> {
+    /// Name or ID
+    object: String,
+    #[command(flatten)]
+    consent: Consent,
+    #[arg(skip)]
+    kind: std::marker::PhantomData<T>,
+}
+
+fn with_article(kind: Kind) -> String {
+    let label = kind.names().label;
+    format!("{} {label}", if label.starts_with('e') { "an" } else { "a" })
+}
+
+impl<F: Fields> Command<F> {
+    /// The name or ID that was typed.
+    pub(crate) fn object(&self) -> &str {
+        match self {
+            Self::Set { object, .. } | Self::Edit(Edit { object, .. }) => object,
+        }
+    }
+
+    pub(crate) async fn run(self, session: &mut Session) -> anyhow::Result<Exit> {
+        let (object, name, fields, dry) = match self {
+            Self::Set { object, name, fields, dry } => (object, name, fields, dry),
+            Self::Edit(edit) => return edit.run(session).await,
+        };
+        let client = session.client().await?;
+        let mut found = Found::<F::Object>::find(&client, &object).await?;
+        fields.change(&mut found.new, session, &client).await?;
+        if let Some(name) = name {
+            *F::Object::NAME(&mut found.new) = name;
+        }
+        found.save(session, &client, dry).await
+    }
+}
+
+impl<T: InFile> Edit<T> {
+    pub(crate) async fn run(self, session: &mut Session) -> anyhow::Result<Exit> {
+        let client = session.client().await?;
+        let found = Found::<T>::find(&client, &self.object).await?;
+        let how = |edited: &mut Configuration| match T::LIST(edited).as_deref().map(<[T]>::to_vec) {
+            Some(one) if one.len() == 1 && *edited == lines(one[0].clone()) => found.how(one[0].clone()),
+            _ => Err(CliError::usage(
+                format!("the file must contain only this {}", T::KIND.names().label),
+                "use `pd apply` to change several objects at once",
+            )
+            .into()),
+        };
+        edit_lines(session, &client, lines(found.old.clone()), self.consent, how).await
+    }
+}
+
+/// An object to change.
+pub(crate) struct Found<T> {
+    id: String,
+    old: T,
+    pub(crate) new: T,
+}
+
+impl<T: InFile> Found<T> {
+    pub(crate) async fn find(client: &Client, name: &str) -> anyhow::Result<Self> {
+        let found = lookup::find(client, T::KIND, name).await?;
+        let name = if T::KIND == Kind::User { found.email.as_deref() } else { found.display_name() }
+            .unwrap_or_default();
+        let mut all = T::LIST(&mut export::current(client).await?).take().unwrap_or_default();
+        all.retain_mut(|it| T::NAME(it).trim().to_lowercase() == name.trim().to_lowercase());
+        let plural = T::KIND.names().plural;
+        match all.pop() {
+            Some(old) if all.is_empty() => Ok(Self { id: found.head.id.clone(), new: old.clone(), old }),
+            Some(_) => {
+                let message = format!("several {} are named `{}`", plural.replace('_', " "), escape(name));
+                Err(CliError::refused(
+                    message,
+                    format!("edit the output of `pd export --only {plural}`, then run `pd apply`"),
+                )
+                .into())
+            }
+            None => Err(CliError::failed("nothing to edit: the object has expired or been deleted").into()),
+        }
+    }
+
+    pub(crate) async fn save(
+        self,
+        session: &mut Session,
+        client: &Client,
+        dry: DryRun,
+    ) -> anyhow::Result<Exit> {
+        let how = Apply { dry_run: dry.is_set(), ..self.how(self.new.clone())? };
+        let plan = submit(client, &Files::from_configuration(lines(self.new)), how).await?;
+        show(session, &plan, dry.is_set())
+    }
+
+    /// How this replaces the object.
+    fn how(&self, mut new: T) -> anyhow::Result<Apply> {
+        let name = T::NAME(&mut new);
+        let is_renamed = name != T::NAME(&mut self.old.clone());
+        if is_renamed && T::KIND == Kind::User {
+            return Err(CliError::usage(
+                "the email address identifies the user and cannot be edited here",
+                "change it with `pd user set --email`",
+            )
+            .into());
+        }
+        let rename = is_renamed.then(|| Rename { kind: T::KIND, id: self.id.clone(), to: name.clone() });
+        Ok(Apply { rename, prune_parts: true, ..Apply::default() })
+    }
+}
+
+fn lines<T: InFile>(object: T) -> Configuration {
+    let mut lines = Configuration::default();
+    *T::LIST(&mut lines) = Some(vec![object]);
+    lines
+}
+
+async fn submit(client: &Client, files: &Files, how: Apply) -> anyhow::Result<Plan> {
+    let endpoint = if files.configuration.users.is_some() { APPLY } else { APPLY_WITHOUT_USERS };
+    Ok(Plan { unnamed: Vec::new(), ..apply::submit(client, endpoint, files, how).await? })
+}
+
+fn show(session: &mut Session, plan: &Plan, dry_run: bool) -> anyhow::Result<Exit> {
+    if plan.changes.is_empty() {
+        session.out.object("plan", plan, |_| "no changes".to_owned(), session.now())?;
+    } else {
+        apply::show(session, plan, dry_run, session.now())?;
+    }
+    Ok(Exit::Ok)
+}
+
+/// Sets a field if its option is given.
+fn set<T>(field: &mut T, given: Option<T>) {
+    if let Some(value) = given {
+        *field = value;
+    }
+}
+
+/// An empty text removes it.
+fn set_text(field: &mut Option<String>, given: Option<String>) {
+    set(field, given.map(|text| Some(text).filter(|text| !text.trim().is_empty())));
+}
+
+/// Zero switches it off.
+fn set_duration(field: &mut Option<DurationValue>, given: Option<Duration>) {
+    set(field, given.map(|time| (!time.is_zero()).then(|| length(time.as_secs()))));
+}
+
+/// What files call the objects of an option; `None`: it is not given. An empty text names none.
+async fn names(client: &Client, kind: Kind, given: &[String]) -> anyhow::Result<Option<Vec<String>>> {
+    Ok(Some(lookup::file_names(client, kind, given).await?).filter(|_| !given.is_empty()))
+}
+
+async fn name(client: &Client, kind: Kind, given: Option<String>) -> anyhow::Result<Option<String>> {
+    Ok(lookup::file_names(client, kind, given.as_slice()).await?.pop())
+}

@@ -1,0 +1,332 @@
+//! Errors of the command line: message, hint and exit code.
+
+use std::io;
+
+use pd_base::config;
+use pd_client::{contexts, spool};
+
+use super::lookup;
+use super::output::Output;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, strum::EnumIter)]
+pub enum Exit {
+    Ok,
+    Failed,
+    /// Wrong arguments or setup.
+    Usage,
+    /// Nothing to do, with `--error-unchanged`.
+    Unchanged,
+    /// The server does not accept the token.
+    Auth,
+    NotFound,
+    /// The server is unreachable or too slow.
+    Unreachable,
+    /// Some changes were made, others failed.
+    PartlyDone,
+    /// Queued on this machine; the server has not accepted it yet.
+    Spooled,
+    /// A check found problems.
+    ProblemsFound,
+    /// For a mail server: return the mail to its sender.
+    MailRefused,
+    /// For a mail server: try again later.
+    MailDeferred,
+    /// Ctrl-C.
+    Interrupted,
+    /// Exit code of the command that was run.
+    Child(u8),
+}
+
+impl Exit {
+    pub fn code(self) -> u8 {
+        match self {
+            Self::Ok => 0,
+            Self::Failed => 1,
+            Self::Usage => 2,
+            Self::Unchanged => 3,
+            Self::Auth => 4,
+            Self::NotFound => 5,
+            Self::Unreachable => 6,
+            Self::PartlyDone => 7,
+            Self::Spooled => 8,
+            Self::ProblemsFound => 9,
+            Self::MailRefused => 65,
+            Self::MailDeferred => 75,
+            Self::Interrupted => 130,
+            Self::Child(code) => code,
+        }
+    }
+
+    /// Name in JSON errors.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Failed => "failed",
+            Self::Usage => "usage",
+            Self::Unchanged => "unchanged",
+            Self::Auth => "auth",
+            Self::NotFound => "not_found",
+            Self::Unreachable => "unreachable",
+            Self::PartlyDone => "partly_done",
+            Self::Spooled => "spooled",
+            Self::ProblemsFound => "found",
+            Self::MailRefused => "mail_refused",
+            Self::MailDeferred => "mail_deferred",
+            Self::Interrupted => "interrupted",
+            Self::Child(_) => "command",
+        }
+    }
+}
+
+pub const TOKEN_HINT: &str =
+    "run `pd login URL`, set PD_TOKEN, or add a token with `pd context add NAME --url URL --token-file FILE`";
+
+const ROUTING_KEY_HINT: &str = "run `pd integration list SERVICE` to find the current key, then update \
+     --routing-key, PD_ROUTING_KEY or the context's `routing_key`";
+
+/// An error that the command line itself detects.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct CliError {
+    message: String,
+    hint: Option<String>,
+    exit: Exit,
+}
+
+impl CliError {
+    /// Something that the user typed or set up is wrong.
+    pub fn usage(message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Usage }
+    }
+
+    pub fn not_found(message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: Some(hint.into()), exit: Exit::NotFound }
+    }
+
+    /// A key other than the server's token was refused.
+    pub fn auth(message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Auth }
+    }
+
+    /// Something else must be done first.
+    pub fn refused(message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Failed }
+    }
+
+    pub fn failed(message: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: None, exit: Exit::Failed }
+    }
+
+    /// A wait timed out.
+    pub(super) fn timed_out(message: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: None, exit: Exit::Unreachable }
+    }
+
+    /// Prints the error; returns the exit status.
+    pub fn print(&self, out: &mut Output) -> Exit {
+        out.error(self.exit.name(), self.exit.code(), &self.message, self.hint.as_deref());
+        self.exit
+    }
+
+    /// Message and hint, for tests.
+    pub fn full_text(&self) -> String {
+        let hint = self.hint.as_ref().map(|hint| format!(": {hint}"));
+        format!("{}{}", self.message, hint.unwrap_or_default())
+    }
+
+    /// The server is unreachable.
+    pub(super) fn unreachable(message: impl Into<String>) -> Self {
+        let hint = "run `pd spool flush` for details";
+        Self { message: message.into(), hint: Some(hint.to_owned()), exit: Exit::Unreachable }
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ErrorReport {
+    pub(super) exit: Exit,
+    /// What went wrong; a line for each problem.
+    pub(super) message: String,
+    /// What to do.
+    pub hint: Option<String>,
+}
+
+/// Finds the exit code and hint for errors that are defined outside this crate and its dependencies.
+pub type Classifier = fn(&anyhow::Error) -> Option<(Exit, Option<String>)>;
+
+/// How to show `error`, or `None` if it only means that the output pipe was closed.
+pub fn report(error: &anyhow::Error) -> Option<ErrorReport> {
+    report_with(error, |_| None)
+}
+
+pub(crate) fn report_with(error: &anyhow::Error, fallback: Classifier) -> Option<ErrorReport> {
+    if error.chain().filter_map(|cause| cause.downcast_ref::<io::Error>()).any(is_broken_pipe) {
+        return None;
+    }
+    let (exit, hint) = classify(error, fallback);
+    Some(ErrorReport { exit, message: pd_base::error_text::hide_passwords(&format!("{error:#}")), hint })
+}
+
+fn classify(error: &anyhow::Error, fallback: Classifier) -> (Exit, Option<String>) {
+    if let Some(error) = error.downcast_ref::<CliError>() {
+        return (error.exit, error.hint.clone());
+    }
+    if let Some(error) = error.downcast_ref::<pd_client::Error>() {
+        return client_error(error);
+    }
+    if let Some(error) = error.downcast_ref::<contexts::Error>() {
+        return contexts_error(error);
+    }
+    if let Some(error) = error.downcast_ref::<spool::Error>() {
+        return (Exit::Failed, spool_hint(error).map(str::to_owned));
+    }
+    if error.is::<config::Error>() {
+        // A configuration error's own message says how to correct it.
+        return (Exit::Usage, None);
+    }
+    fallback(error).unwrap_or((Exit::Failed, None))
+}
+
+fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
+    use pd_client::Error;
+    match error {
+        Error::Unreachable { .. } => (
+            Exit::Unreachable,
+            Some(
+                "check that `pd serve` is running; `pd context show` shows which server you are using"
+                    .to_owned(),
+            ),
+        ),
+        Error::Untrusted { remedy: cure, .. } => (Exit::Unreachable, Some(cure.clone())),
+        Error::Unavailable { status: 429, .. } => {
+            (Exit::Unreachable, Some("the server is busy; try again in a moment".to_owned()))
+        }
+        Error::Unavailable { .. } => {
+            (Exit::Unreachable, Some("run `pd doctor` or check the server log".to_owned()))
+        }
+        Error::Auth { is_denied: true, .. } => (Exit::Auth, None),
+        Error::Auth { .. } => (Exit::Auth, Some(TOKEN_HINT.to_owned())),
+        Error::NotFound { path, is_unknown_path, .. } => {
+            (Exit::NotFound, lookup::list_hint(path, *is_unknown_path))
+        }
+        Error::Ambiguous { .. } => {
+            (Exit::Usage, Some("use a longer ID prefix, or the incident number".to_owned()))
+        }
+        Error::PdOnly { .. } => (
+            Exit::Failed,
+            Some("see `pd help pagerduty` for the commands that work with PagerDuty".to_owned()),
+        ),
+        Error::Refused { code, message, .. } if requires_from(*code, message) => (
+            Exit::Failed,
+            Some("set PD_FROM, or `from` in the context, to a user's email address".to_owned()),
+        ),
+        Error::Refused { errors, .. }
+            if errors.iter().any(|text| text.starts_with("Invalid routing key")) =>
+        {
+            (Exit::Failed, Some(ROUTING_KEY_HINT.to_owned()))
+        }
+        Error::Refused { .. } => (Exit::Failed, None),
+        Error::InvalidResponse { .. } => {
+            (Exit::Failed, Some("check that the URL points to a pd server; see `pd context show`".to_owned()))
+        }
+        Error::Setup(_) => (Exit::Failed, Some("install root certificates, or set SSL_CERT_FILE".to_owned())),
+    }
+}
+
+/// Whether the request lacks a valid `From` header, which names the user who makes it.
+fn requires_from(code: Option<u64>, message: &str) -> bool {
+    // An unknown user has its own code. A missing header may come with the generic code for invalid input.
+    code == Some(pd_wire::rest::error::NO_REQUESTER.into()) || message.contains("From header")
+}
+
+fn contexts_error(error: &contexts::Error) -> (Exit, Option<String>) {
+    use contexts::Error;
+    match error {
+        Error::Invalid(_) => {
+            (Exit::Usage, Some("fix the file, or set PD_CONFIG to a different one".to_owned()))
+        }
+        Error::Unwritable { .. } => (Exit::Failed, None),
+        Error::Unknown { name, known } => {
+            let near = config::nearest(name, known.iter().map(String::as_str));
+            let meant = near.map(|name| format!("did you mean `{name}`? "));
+            (
+                Exit::Usage,
+                Some(format!("{}run `pd context list` to list contexts", meant.unwrap_or_default())),
+            )
+        }
+        Error::Exists(name) => {
+            (Exit::Usage, Some(format!("use `pd context add {name} --force` to overwrite it")))
+        }
+        Error::NoToken { .. } => (Exit::Auth, None),
+    }
+}
+
+fn spool_hint(error: &spool::Error) -> Option<&'static str> {
+    match error {
+        spool::Error::Disk { .. } => None,
+        spool::Error::Full => {
+            Some("run `pd spool flush` to send the queued events, or `pd spool drop` to delete them")
+        }
+        spool::Error::Busy => Some("try again in a moment"),
+    }
+}
+
+fn is_broken_pipe(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::BrokenPipe
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn errors_have_codes_and_hints() {
+        let check = |error: anyhow::Error, code: u8, hint: &str| {
+            let report = report(&error).unwrap();
+            assert_eq!(report.exit.code(), code, "{error:#}");
+            assert!(report.hint.unwrap_or_default().contains(hint), "{error:#}");
+        };
+        let url = || "http://a".to_owned();
+        let unavailable = |status| pd_client::Error::Unavailable {
+            url: url(),
+            status,
+            message: String::new(),
+            retry_after: None,
+        };
+        check(CliError::usage("no", "do this").into(), 2, "do this");
+        check(CliError::unreachable("no").into(), 6, "pd spool flush");
+        check(anyhow::anyhow!("no"), 1, "");
+        check(pd_client::Error::Unreachable { url: url(), reason: "r".into() }.into(), 6, "pd serve");
+        check(unavailable(503).into(), 6, "pd doctor");
+        check(unavailable(429).into(), 6, "busy");
+        check(pd_client::Error::Auth { message: "m".into(), is_denied: false }.into(), 4, "PD_TOKEN");
+        let not_found = |path: &str| pd_client::Error::NotFound {
+            message: "m".into(),
+            path: path.into(),
+            is_unknown_path: false,
+        };
+        check(not_found("/incidents/12").into(), 5, "pd list --all");
+        check(not_found("/schedules/P1A2B3C/overrides/Q1").into(), 5, "pd override list");
+        let several = pd_client::Error::Ambiguous { name: "Q1A2".into(), candidates: vec!["Q1A2B".into()] };
+        check(several.into(), 2, "longer ID prefix");
+        check(pd_client::Error::PdOnly { path: "/undo".into() }.into(), 1, "pd help pagerduty");
+        check(
+            pd_client::Error::Refused { status: 400, code: None, message: "m".into(), errors: Vec::new() }
+                .into(),
+            1,
+            "",
+        );
+        let unknown = contexts::Error::Unknown { name: "prd".into(), known: vec!["prod".into()] };
+        check(unknown.into(), 2, "did you mean `prod`?");
+        check(contexts::Error::Exists("a".into()).into(), 2, "--force");
+        check(spool::Error::Full.into(), 1, "pd spool flush");
+        check(config::Error::Invalid(Vec::new()).into(), 2, "");
+    }
+
+    #[test]
+    fn a_closed_pipe_is_no_error() {
+        let broken = io::Error::from(io::ErrorKind::BrokenPipe);
+        assert_eq!(report(&anyhow::Error::from(broken).context("cannot write")), None);
+        assert!(report(&io::Error::from(io::ErrorKind::PermissionDenied).into()).is_some());
+    }
+}

@@ -1,0 +1,180 @@
+//! Bulk options of `pd ack`, `pd resolve` and `pd snooze`: all open incidents, or those of a service.
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_base::text::count_of;
+use pd_base::triage::including_p1;
+use pd_client::{Client, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::incident::{Incident, IncidentStatus};
+use pd_wire::{endpoints, param};
+
+use super::change_status::{BulkResult, TargetStatus};
+use super::{still_paging, view};
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::session::Session;
+
+/// Maximum number of incidents fetched per round.
+const ROUND_SIZE: usize = 10_000;
+/// Incidents changed per request.
+const REQUEST_SIZE: usize = 250;
+/// Maximum number of rounds: in a storm new incidents keep arriving.
+const ROUNDS_MAX: usize = 100;
+
+/// Selects incidents by names or by filters.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Bulk {
+    /// Incident numbers, ranges such as 4-15, IDs or dedup keys; `-` reads them from standard input, one per line
+    #[arg(value_name = "INCIDENT", required_unless_present = "all")]
+    pub(crate) incidents: Vec<String>,
+    /// Select all open incidents that match the filters
+    #[arg(long, conflicts_with = "incidents", group = "scope")]
+    pub(crate) all: bool,
+    /// With --all: filter by service name or ID (repeatable)
+    #[arg(long, value_name = "SERVICE", requires = "scope")]
+    pub(crate) service: Vec<String>,
+    /// With --all: filter by urgency
+    #[arg(long, value_name = "URGENCY", value_parser = ["high", "low"], requires = "all")]
+    urgency: Option<String>,
+    /// With --all: only incidents assigned to you
+    #[arg(long, requires = "all")]
+    me: bool,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// Brings all matching incidents to the goal, and reports exactly what was changed.
+pub(crate) async fn run(
+    session: &mut Session,
+    goal: TargetStatus,
+    bulk: Bulk,
+    mut result: BulkResult,
+) -> anyhow::Result<Exit> {
+    session.out.check_columns(&view::INCIDENT_COLUMNS)?;
+    let client = session.client().await?;
+    let matching = matching_incidents(&client, &bulk).await?;
+    let mut request = matching.clone().with(param::STATUSES, "triggered");
+    if goal == TargetStatus::Resolved {
+        request = request.with(param::STATUSES, "acknowledged");
+    }
+    if result.dry_run {
+        let found = client.list::<Incident>(&request, ROUND_SIZE).await?;
+        if session.out.is_prose() {
+            let more = if found.more { "more than " } else { "" };
+            session.out.text(&format!(
+                "would {} {more}{}{}",
+                goal.verb(),
+                count_of(found.items.len(), "incident"),
+                p1_incidents(&found.items)
+            ))?;
+            return Ok(Exit::Ok);
+        }
+        return session.list("incident", &found.items, &view::INCIDENT_COLUMNS, "no incidents");
+    }
+    for round in 0..ROUNDS_MAX {
+        let found = client.list::<Incident>(&request, ROUND_SIZE).await?;
+        let p1 = p1_incidents(&found.items);
+        let ids = found.items.into_iter().map(|incident| incident.into_inner().head.id);
+        let ids: Vec<String> = ids.filter(|id| !result.failed.contains(id)).collect();
+        if ids.is_empty() {
+            break;
+        }
+        if round == 0 && !bulk.yes && ids.len() > 1 && !confirm(session, goal, ids.len(), found.more, &p1)? {
+            anyhow::bail!(CliError::failed("no changes were made"));
+        }
+        change(session, &client, goal, &ids, &mut result).await;
+        if !found.more {
+            break;
+        }
+    }
+    if let TargetStatus::Snoozed(seconds, _) = goal {
+        let acknowledged = matching.with(param::STATUSES, "acknowledged");
+        let end = session.now().plus(Duration::from_secs(seconds));
+        still_paging::after_snoozing_all(session, &client, &acknowledged, &result.done, end).await;
+        still_paging::after_snooze(session, &client, &result.done).await;
+    }
+    print_result(session, goal, result)
+}
+
+fn confirm(
+    session: &mut Session,
+    goal: TargetStatus,
+    count: usize,
+    more: bool,
+    p1: &str,
+) -> anyhow::Result<bool> {
+    let more = if more { "more than " } else { "" };
+    session.out.confirm(&format!("{} {more}{count} incidents{p1}?", goal.verb()))
+}
+
+/// `, including P1 #4`, so that nobody silences a major incident along with a storm.
+fn p1_incidents(incidents: &[Typed<Incident>]) -> String {
+    let p1 = incidents.iter().filter(|incident| incident.priority_level() == Some(1));
+    including_p1(&p1.map(|incident| incident.incident_number).collect::<Vec<_>>())
+}
+
+/// Lists the incidents that match the filters, whatever their status.
+async fn matching_incidents(client: &Client, bulk: &Bulk) -> anyhow::Result<Call<Paged<Incident>>> {
+    let mut request = endpoints::LIST_INCIDENTS
+        .call()
+        .with(param::SORT_INCIDENTS, "incident_number:asc")
+        .with(param::DATE_RANGE, "all");
+    for id in lookup::ids(client, Kind::Service, &bulk.service).await? {
+        request = request.with(param::SERVICE_IDS, id);
+    }
+    if let Some(urgency) = &bulk.urgency {
+        request = request.with(param::URGENCIES, urgency.clone());
+    }
+    if bulk.me {
+        request = request.with(param::USER_IDS, lookup::current_user_id(client).await?);
+    }
+    Ok(request)
+}
+
+async fn change(
+    session: &mut Session,
+    client: &Client,
+    goal: TargetStatus,
+    ids: &[String],
+    result: &mut BulkResult,
+) {
+    let bar = session.out.progress();
+    let resolution = result.resolution.clone();
+    let submit = async |ids: &[&str]| goal.submit_with_note(client, ids, true, resolution.as_deref()).await;
+    for (n, chunk) in ids.chunks(REQUEST_SIZE).enumerate() {
+        bar.show(goal.verb(), (n * REQUEST_SIZE) as u64, ids.len() as u64);
+        let chunk: Vec<&str> = chunk.iter().map(String::as_str).collect();
+        if let Err(error) = result.change(session, &chunk, |id| id, &submit).await {
+            result.record_failures(session, &chunk, &error.into());
+        }
+    }
+}
+
+fn print_result(session: &mut Session, goal: TargetStatus, mut result: BulkResult) -> anyhow::Result<Exit> {
+    // Others may have resolved some before they could be changed.
+    let is_over = |incident: &Typed<Incident>| {
+        goal != TargetStatus::Resolved && incident.status == IncidentStatus::Resolved
+    };
+    let (over, done): (Vec<_>, Vec<_>) = result.done.into_iter().partition(is_over);
+    result.done = done;
+    if session.out.is_prose() && result.done.is_empty() && over.is_empty() && result.failed.is_empty() {
+        session.out.text(&format!("no incidents to {}; nothing changed", goal.verb()))?;
+    } else if session.out.is_prose() {
+        let count = count_of(result.done.len(), "incident");
+        let mut parts = vec![format!("{} {count}{}", goal.status(), p1_incidents(&result.done))];
+        for (count, what) in [(over.len(), "already resolved"), (result.failed.len(), "not changed")] {
+            if count > 0 {
+                parts.push(format!("{} {what}", count_of(count, "incident")));
+            }
+        }
+        session.out.text(&parts.join("; "))?;
+    } else {
+        let now = session.now();
+        session.out.list("incident", &result.done, &view::INCIDENT_COLUMNS, now)?;
+    }
+    Ok(result.exit(false, false))
+}

@@ -1,0 +1,303 @@
+//! `pd assign`, `pd escalate`, `pd urgency` and `pd priority`: change open incidents.
+
+use pd_base::kind::Kind;
+use pd_client::names::{self, NameMatch};
+use pd_client::{Client, Typed};
+use pd_wire::rest::incident::{self, Incident, IncidentStatus, IncidentUpdate, NewAssignment};
+use pd_wire::rest::reference::ReferenceInput;
+
+use super::change_status::{self, BulkResult, IncidentArgs};
+use super::{notified, selection, view};
+use crate::arguments::Suggested;
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::output::escape;
+use crate::session::{Session, incident_names};
+
+const ASSIGN: &str = "\
+Examples:
+  $ pd assign 12 --to ann
+  $ pd assign 12 13 --to ann --to bob@example.org
+  $ pd assign 12 --policy database";
+
+/// Assign incidents to users or an escalation policy
+///
+/// The new assignees are paged immediately.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = ASSIGN)]
+pub struct Assign {
+    /// User to assign: name, email, ID or `me` (repeatable)
+    #[arg(long, value_name = "USER", required_unless_present = "policy", conflicts_with = "policy")]
+    to: Vec<String>,
+    /// Escalation policy to assign, by name or ID; escalation starts at level 1
+    #[arg(long, value_name = "POLICY")]
+    policy: Option<String>,
+    #[command(flatten)]
+    of: IncidentArgs,
+}
+
+pub async fn assign(session: &mut Session, args: Assign) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let fields = if let Some(policy) = &args.policy {
+        let id = lookup::id(&client, Kind::Policy, policy).await?;
+        IncidentUpdate {
+            escalation_policy: Some(ReferenceInput::new(Kind::Policy, id)),
+            ..IncidentUpdate::default()
+        }
+    } else {
+        let users = lookup::ids(&client, Kind::User, &args.to).await?.into_iter();
+        let assignee = |id| NewAssignment { assignee: ReferenceInput::new(Kind::User, id) };
+        IncidentUpdate { assignments: Some(users.map(assignee).collect()), ..IncidentUpdate::default() }
+    };
+    change(session, args.of, |_| fields.clone(), Change::Assignees).await
+}
+
+const ESCALATE: &str = "\
+Examples:
+  Escalate to the next level:
+  $ pd escalate 12
+
+  $ pd escalate 12 --level 3";
+
+/// Escalate incidents to the next level
+///
+/// That level is paged immediately.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = ESCALATE)]
+pub struct Escalate {
+    /// Escalate to this level instead of the next one (the first level is 1)
+    #[arg(long, value_name = "LEVEL", value_parser = clap::value_parser!(u8).range(1..=20))]
+    level: Option<u8>,
+    #[command(flatten)]
+    of: IncidentArgs,
+}
+
+pub async fn escalate(session: &mut Session, args: Escalate) -> anyhow::Result<Exit> {
+    if args.level.is_none() && session.target()?.is_pagerduty() {
+        let message = "PagerDuty does not report an incident's escalation level";
+        return Err(CliError::usage(message, "choose the level with --level").into());
+    }
+    let level = |incident: &Incident| IncidentUpdate {
+        escalation_level: Some(args.level.unwrap_or(incident.current_escalation_level.saturating_add(1))),
+        ..IncidentUpdate::default()
+    };
+    change(session, args.of, level, Change::Level).await
+}
+
+const URGENCY: &str = "\
+Examples:
+  $ pd urgency low 12 13
+  $ pd urgency 12 high";
+
+/// Change the urgency of incidents
+///
+/// Raising the urgency pages the assignees again.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = URGENCY)]
+pub struct Urgency {
+    /// New urgency, before or after the incidents
+    #[arg(value_name = "URGENCY", value_parser = Suggested(&["high", "low"]))]
+    urgency: String,
+    #[command(flatten)]
+    of: IncidentArgs,
+}
+
+pub async fn urgency(session: &mut Session, mut args: Urgency) -> anyhow::Result<Exit> {
+    let typed = take_value(args.urgency, &mut args.of.incidents, |word| matches!(word, "high" | "low"));
+    let urgency = match typed.as_str() {
+        "high" => incident::Urgency::High,
+        "low" => incident::Urgency::Low,
+        other => {
+            return Err(CliError::usage(
+                format!("invalid urgency `{}`", escape(other)),
+                "use `high` or `low`",
+            )
+            .into());
+        }
+    };
+    let fields = IncidentUpdate { urgency: Some(urgency), ..IncidentUpdate::default() };
+    change(session, args.of, |_| fields.clone(), Change::Urgency).await
+}
+
+const PRIORITY: &str = "\
+Examples:
+  $ pd priority P1 12
+  $ pd priority 12 P2
+  $ pd priority none 12";
+
+/// Change the priority of incidents
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = PRIORITY)]
+pub struct Priority {
+    /// Priority name (such as P1) or ID, before or after the incidents; `none` clears the priority
+    #[arg(value_name = "PRIORITY")]
+    priority: String,
+    #[command(flatten)]
+    of: IncidentArgs,
+}
+
+pub async fn priority(session: &mut Session, mut args: Priority) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    // Clearing a priority must work in a PagerDuty account that cannot list them.
+    let known =
+        if args.priority == "none" { Vec::new() } else { lookup::fetch_all(&client, Kind::Priority).await? };
+    let is_priority = |word: &str| word == "none" || matches!(names::find(&known, word), NameMatch::Exact(_));
+    let priority = match take_value(args.priority, &mut args.of.incidents, is_priority).as_str() {
+        "none" => None,
+        name => Some(ReferenceInput::new(Kind::Priority, lookup::id(&client, Kind::Priority, name).await?)),
+    };
+    let fields = IncidentUpdate { priority: Some(priority), ..IncidentUpdate::default() };
+    change(session, args.of, |_| fields.clone(), Change::Priority).await
+}
+
+/// The value of a command that takes it before or after the incidents: `P1 12` or `12 P1`.
+fn take_value(first: String, incidents: &mut Vec<String>, is_value: impl Fn(&str) -> bool) -> String {
+    if !is_value(&first)
+        && let Some(last) = incidents.pop_if(|last| is_value(last))
+    {
+        incidents.insert(0, first);
+        return last;
+    }
+    first
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Change {
+    Assignees,
+    Level,
+    Urgency,
+    Priority,
+}
+
+impl Change {
+    fn verb(self) -> &'static str {
+        match self {
+            Self::Assignees => "assign",
+            Self::Level => "escalate",
+            Self::Urgency | Self::Priority => "change",
+        }
+    }
+
+    /// Whether the incident already was as requested. Escalating to the same level pages it again.
+    fn was_no_op(self, before: &Incident, after: &Incident) -> bool {
+        let priority = |incident: &Incident| incident.priority.as_ref().map(|priority| priority.name.clone());
+        match self {
+            Self::Assignees => {
+                before.assignments == after.assignments
+                    && before.escalation_policy.id == after.escalation_policy.id
+                    && before.status == after.status
+            }
+            Self::Level => false,
+            Self::Urgency => before.urgency == after.urgency,
+            Self::Priority => priority(before) == priority(after),
+        }
+    }
+
+    fn describe(self, incident: &Incident, is_no_op: bool) -> String {
+        let headline = view::headline(incident);
+        let assignees = escape(&view::assignees(incident));
+        let to = if assignees.is_empty() { String::new() } else { format!(" to {assignees}") };
+        let urgency = escape(incident.urgency.as_str());
+        let priority = incident.priority.as_ref().map(|priority| escape(&priority.name));
+        let unchanged = |state: String| format!("{headline}: {state}; nothing changed");
+        match (self, priority) {
+            (Self::Assignees, _) if is_no_op => unchanged(format!("already assigned{to}")),
+            (Self::Assignees, _) => format!("assigned {headline}{to}"),
+            (Self::Level, _) => format!("escalated {headline}{to}"),
+            (Self::Urgency, _) if is_no_op => unchanged(format!("already {urgency} urgency")),
+            (Self::Urgency, _) => format!("set {urgency} urgency on {headline}"),
+            (Self::Priority, Some(priority)) if is_no_op => unchanged(format!("already {priority}")),
+            (Self::Priority, Some(priority)) => format!("set priority {priority} on {headline}"),
+            (Self::Priority, None) if is_no_op => unchanged("has no priority".to_owned()),
+            (Self::Priority, None) => format!("cleared the priority of {headline}"),
+        }
+    }
+
+    fn pages(self, incident: &Incident) -> bool {
+        match self {
+            Self::Assignees | Self::Level => true,
+            Self::Urgency => incident.urgency == incident::Urgency::High,
+            Self::Priority => false,
+        }
+    }
+}
+
+async fn change(
+    session: &mut Session,
+    args: IncidentArgs,
+    fields: impl Fn(&Incident) -> IncidentUpdate,
+    kind: Change,
+) -> anyhow::Result<Exit> {
+    let names = incident_names(args.incidents)?;
+    session.out.check_columns(&view::INCIDENT_COLUMNS)?;
+    let client = session.client().await?;
+    let mut result = BulkResult::new(args.dry.is_set());
+    let mut before: Vec<Typed<Incident>> = Vec::new();
+    for (name, found) in selection::find(session, &client, names).await? {
+        match found {
+            Err(error) => result.record_failure(session, &name, error),
+            Ok(incident) if incident.status == IncidentStatus::Resolved => {
+                let message = view::already_resolved(&incident);
+                result.record_failure(session, &name, CliError::failed(message));
+            }
+            // Two names may lead to the same incident.
+            Ok(incident) if before.iter().any(|known| known.head.id == incident.head.id) => {}
+            Ok(incident) => before.push(incident),
+        }
+    }
+    if result.dry_run {
+        result.done.clone_from(&before);
+    } else {
+        let changes: Vec<_> = before
+            .iter()
+            .map(|incident| change_status::update_of(&incident.head.id, fields(incident)))
+            .collect();
+        let submit = async |changes: &[IncidentUpdate]| client.change_incidents(changes).await;
+        result.change(session, &changes, |change| change.id.as_deref().unwrap_or_default(), submit).await?;
+    }
+    print(session, &client, &before, &result, kind).await?;
+    for incident in result.done.iter().filter(|_| !result.dry_run) {
+        if lacks_requested_assignees(incident, &fields(incident)) {
+            session.out.warn(&format!(
+                "the users you assigned could not be reached, so the escalation policy took over {}; \
+                 run `pd check` to see why",
+                view::headline(incident)
+            ));
+        }
+    }
+    Ok(result.exit(false, false))
+}
+
+fn lacks_requested_assignees(incident: &Incident, update: &IncidentUpdate) -> bool {
+    let is_assigned = |requested: &NewAssignment| {
+        incident.assignments.iter().any(|assignment| assignment.assignee.id == requested.assignee.id)
+    };
+    update.assignments.as_ref().is_some_and(|requested| !requested.iter().any(is_assigned))
+}
+
+async fn print(
+    session: &mut Session,
+    client: &Client,
+    before: &[Typed<Incident>],
+    result: &BulkResult,
+    kind: Change,
+) -> anyhow::Result<()> {
+    let now = session.now();
+    if !session.out.is_prose() {
+        return session.out.list("incident", &result.done, &view::INCIDENT_COLUMNS, now);
+    }
+    let mut text = String::new();
+    for incident in &result.done {
+        if result.dry_run {
+            text += &format!("would {} {}\n", kind.verb(), view::headline(incident));
+            continue;
+        }
+        let is_no_op =
+            before.iter().any(|old| old.head.id == incident.head.id && kind.was_no_op(old, incident));
+        text += &format!("{}\n", kind.describe(incident, is_no_op));
+        if !is_no_op && kind.pages(incident) && result.done.len() <= notified::REPORTS_MAX {
+            text += &notified::pages(session, client, incident).await;
+        }
+    }
+    Ok(session.out.text(&text)?)
+}

@@ -1,0 +1,357 @@
+//! Finds incidents and changes their status, for `pd ack`, `pd resolve`, `pd snooze` and `pd unack`.
+
+use futures_util::StreamExt as _;
+use pd_base::time::Timestamp;
+use pd_client::{Client, Typed};
+use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
+
+use super::{notified, selection, still_paging, view};
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit, report};
+use crate::output::TimeFormat;
+use crate::session::Session;
+use crate::time_args;
+
+const CONCURRENT_LOOKUPS: usize = 8;
+
+/// The status that a command sets.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum TargetStatus {
+    Acknowledged,
+    Resolved,
+    /// Acknowledged for this many seconds, or until the exact time if the user gave one.
+    Snoozed(u64, Option<Timestamp>),
+    /// Neither acknowledged nor snoozed.
+    Triggered,
+}
+
+impl TargetStatus {
+    pub(crate) fn status(self) -> &'static str {
+        match self {
+            Self::Acknowledged => "acknowledged",
+            Self::Resolved => "resolved",
+            Self::Snoozed(..) => "snoozed",
+            Self::Triggered => "triggered",
+        }
+    }
+
+    pub(crate) fn verb(self) -> &'static str {
+        match self {
+            Self::Acknowledged => "acknowledge",
+            Self::Resolved => "resolve",
+            Self::Snoozed(..) => "snooze",
+            Self::Triggered => "unacknowledge",
+        }
+    }
+
+    /// Changes these incidents. With `if_open` the server skips resolved ones; otherwise a single one makes it refuse all.
+    pub async fn submit(
+        self,
+        client: &Client,
+        ids: &[&str],
+        if_open: bool,
+    ) -> Result<Vec<Typed<Incident>>, pd_client::Error> {
+        self.submit_with_note(client, ids, if_open, None).await
+    }
+
+    /// As [`Self::submit`], with a note on how the incidents were resolved.
+    pub(crate) async fn submit_with_note(
+        self,
+        client: &Client,
+        ids: &[&str],
+        if_open: bool,
+        resolution: Option<&str>,
+    ) -> Result<Vec<Typed<Incident>>, pd_client::Error> {
+        let status = match self {
+            Self::Snoozed(seconds, until) => {
+                return client.snooze_incidents(ids, seconds, until, if_open).await;
+            }
+            Self::Acknowledged => IncidentStatus::Acknowledged,
+            Self::Resolved => IncidentStatus::Resolved,
+            Self::Triggered => IncidentStatus::Triggered,
+        };
+        let if_open = if_open && !client.target().is_pagerduty();
+        let resolution = resolution.map(str::to_owned);
+        let fields =
+            IncidentUpdate { status: Some(status), if_open, resolution, ..IncidentUpdate::default() };
+        client.change_incidents(&ids.iter().map(|id| update_of(id, fields.clone())).collect::<Vec<_>>()).await
+    }
+
+    fn check(self, incident: &Incident) -> StatusCheck {
+        match (self, incident.status.known()) {
+            (Self::Acknowledged, Some(IncidentStatus::Acknowledged))
+            | (Self::Resolved, Some(IncidentStatus::Resolved))
+            | (Self::Triggered, Some(IncidentStatus::Triggered)) => StatusCheck::Unchanged,
+            (Self::Acknowledged | Self::Snoozed(..) | Self::Triggered, Some(IncidentStatus::Resolved)) => {
+                StatusCheck::AlreadyResolved
+            }
+            _ => StatusCheck::Change,
+        }
+    }
+}
+
+/// A change of the incident with this id, as one of several in a request.
+pub(crate) fn update_of(id: &str, fields: IncidentUpdate) -> IncidentUpdate {
+    IncidentUpdate { id: Some(id.to_owned()), kind: Some("incident_reference".to_owned()), ..fields }
+}
+
+enum StatusCheck {
+    Change,
+    Unchanged,
+    AlreadyResolved,
+}
+
+/// The incidents that a command changes.
+#[derive(Debug, clap::Args)]
+pub(crate) struct IncidentArgs {
+    /// Incident numbers, ranges such as 4-15, IDs or dedup keys; `-` reads them from standard input, one per line
+    #[arg(value_name = "INCIDENT", required = true)]
+    pub(crate) incidents: Vec<String>,
+    #[command(flatten)]
+    pub(crate) dry: DryRun,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct BulkResult {
+    /// Print changes without making them.
+    pub(crate) dry_run: bool,
+    /// The note to resolve with.
+    pub(crate) resolution: Option<String>,
+    /// Changed incidents, in their new state.
+    pub(crate) done: Vec<Typed<Incident>>,
+    /// Incidents that already had the status.
+    pub(crate) unchanged: Vec<Typed<Incident>>,
+    /// Names of the incidents that could not be changed.
+    pub(crate) failed: Vec<String>,
+    /// Exit code of the first failure.
+    first_failure: Option<Exit>,
+}
+
+impl BulkResult {
+    pub(crate) fn new(dry_run: bool) -> Self {
+        Self { dry_run, ..Self::default() }
+    }
+
+    /// Prints and records the error of one incident.
+    pub(crate) fn record_failure(
+        &mut self,
+        session: &mut Session,
+        name: &str,
+        error: impl Into<anyhow::Error>,
+    ) {
+        let error = error.into();
+        // The server's text may be a single word, so the name says which incident it is about.
+        let error =
+            if contains_word(&format!("{error}"), name) { error } else { error.context(name.to_owned()) };
+        self.record_failures(session, &[name], &error);
+    }
+
+    /// Prints and records one error for several incidents.
+    pub(crate) fn record_failures(&mut self, session: &mut Session, names: &[&str], error: &anyhow::Error) {
+        self.first_failure.get_or_insert(report(error).map_or(Exit::Ok, |report| report.exit));
+        self.failed.extend(names.iter().map(|name| (*name).to_owned()));
+        session.report_error(error);
+    }
+
+    /// Changes incidents in one request. The server changes all or none: after a refusal, each is tried alone.
+    ///
+    /// # Errors
+    /// The server gave no decision; nothing is recorded then.
+    pub(crate) async fn change<T>(
+        &mut self,
+        session: &mut Session,
+        changes: &[T],
+        name: impl Fn(&T) -> &str,
+        submit: impl AsyncFn(&[T]) -> Result<Vec<Typed<Incident>>, pd_client::Error>,
+    ) -> Result<(), pd_client::Error> {
+        match submit(changes).await {
+            Err(pd_client::Error::Refused { .. } | pd_client::Error::NotFound { .. })
+                if changes.len() > 1 => {}
+            answer => {
+                self.done.extend(answer?);
+                return Ok(());
+            }
+        }
+        for one in changes {
+            match submit(std::slice::from_ref(one)).await {
+                Ok(changed) => self.done.extend(changed),
+                Err(error) => self.record_failure(session, name(one), error),
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn exit(&self, error_unchanged: bool, others_done: bool) -> Exit {
+        let some_done = others_done || !self.done.is_empty() || !self.unchanged.is_empty();
+        match self.first_failure {
+            Some(_) if some_done => Exit::PartlyDone,
+            Some(exit) => exit,
+            None if error_unchanged && self.done.is_empty() && !others_done => Exit::Unchanged,
+            None => Exit::Ok,
+        }
+    }
+}
+
+/// Whether `text` contains `name` as a word; a port, such as the `11` in `http://127.0.0.1:11`, is none.
+fn contains_word(text: &str, name: &str) -> bool {
+    text.match_indices(name).any(|(at, _)| {
+        let (before, after) = (text[..at].chars().next_back(), text[at + name.len()..].chars().next());
+        let begins = before.is_none_or(|c| !c.is_alphanumeric() && !matches!(c, ':' | '.'));
+        begins && after.is_none_or(|c| !c.is_alphanumeric() && c != '.')
+    })
+}
+
+/// Finds incidents by name, several at once; the results are in the order of `names`.
+pub(crate) async fn find_all(
+    client: &Client,
+    names: &[String],
+) -> Vec<Result<Typed<Incident>, pd_client::Error>> {
+    futures_util::stream::iter(names.iter().map(|name| client.find_incident(name)))
+        .buffered(CONCURRENT_LOOKUPS)
+        .collect()
+        .await
+}
+
+/// Sets the status of the named incidents; with `dry_run` only prints what would change.
+pub(crate) async fn change_by_name(
+    session: &mut Session,
+    names: Vec<String>,
+    goal: TargetStatus,
+    dry_run: bool,
+    error_unchanged: bool,
+) -> anyhow::Result<Exit> {
+    session.out.check_columns(&view::INCIDENT_COLUMNS)?;
+    let client = session.client().await?;
+    let found = selection::find(session, &client, names).await?;
+    let mut result = BulkResult::new(dry_run);
+    change_all(session, &client, goal, found, &mut result).await;
+    print(session, &client, &result, goal).await?;
+    Ok(result.exit(error_unchanged, false))
+}
+
+/// Sets the status of the found incidents.
+pub(crate) async fn change_all(
+    session: &mut Session,
+    client: &Client,
+    goal: TargetStatus,
+    found: Vec<(String, Result<Typed<Incident>, pd_client::Error>)>,
+    result: &mut BulkResult,
+) {
+    let mut open: Vec<Typed<Incident>> = Vec::new();
+    for (name, answer) in found {
+        match answer {
+            Err(error) => result.record_failure(session, &name, error),
+            // Two names may lead to the same incident.
+            Ok(incident)
+                if open.iter().chain(&result.unchanged).any(|other| other.head.id == incident.head.id) => {}
+            Ok(incident) => match goal.check(&incident) {
+                StatusCheck::Change => open.push(incident),
+                StatusCheck::Unchanged if joins_by_acknowledging(client, goal, &incident).await => {
+                    open.push(incident)
+                }
+                StatusCheck::Unchanged => result.unchanged.push(incident),
+                StatusCheck::AlreadyResolved => {
+                    result.record_failure(
+                        session,
+                        &name,
+                        CliError::failed(view::already_resolved(&incident)),
+                    );
+                }
+            },
+        }
+    }
+    if result.dry_run {
+        result.done.extend(open);
+        return;
+    }
+    let ids: Vec<_> = open.iter().map(|incident| incident.head.id.as_str()).collect();
+    if ids.is_empty() {
+        return;
+    }
+    let resolution = result.resolution.clone();
+    let submit = async |ids: &[&str]| goal.submit_with_note(client, ids, false, resolution.as_deref()).await;
+    if let Err(error) = result.change(session, &ids, |id| id, submit).await {
+        result.record_failure(session, &view::numbers(&open), error);
+    }
+    still_paging::after_ending_holds(session, &open, &result.done);
+}
+
+/// A requested responder joins by acknowledging, even if someone else already has.
+async fn joins_by_acknowledging(client: &Client, goal: TargetStatus, incident: &Incident) -> bool {
+    let pending = || incident.incidents_responders.iter().filter(|responder| responder.state == "pending");
+    if !matches!(goal, TargetStatus::Acknowledged) || pending().next().is_none() {
+        return false;
+    }
+    let me = crate::lookup::id(client, pd_base::kind::Kind::User, "me").await;
+    me.is_ok_and(|me| pending().any(|responder| responder.user.id == me))
+}
+
+pub(crate) async fn print(
+    session: &mut Session,
+    client: &Client,
+    result: &BulkResult,
+    goal: TargetStatus,
+) -> anyhow::Result<()> {
+    let now = session.now();
+    if !session.out.is_prose() {
+        let all: Vec<_> = result.done.iter().chain(&result.unchanged).cloned().collect();
+        return session.out.list("incident", &all, &view::INCIDENT_COLUMNS, now);
+    }
+    let moment = session.out.time_format(now);
+    let mut text = String::new();
+    for incident in result.done.iter().filter(|_| result.dry_run) {
+        text += &format!("would {} {}\n", goal.verb(), view::headline(incident));
+    }
+    for incident in result.done.iter().filter(|_| !result.dry_run) {
+        let until = incident.snoozed_until.as_ref().filter(|_| matches!(goal, TargetStatus::Snoozed(..)));
+        let until = until.map(|until| format!(" until {}", time_args::zoned_time(until))).unwrap_or_default();
+        let did = if matches!(goal, TargetStatus::Triggered) { "unacknowledged" } else { goal.status() };
+        text += &format!("{did} {}{until}\n", view::headline(incident));
+        if result.done.len() <= notified::REPORTS_MAX {
+            match goal {
+                TargetStatus::Resolved => text += &notified::resolution(session, client, incident).await,
+                TargetStatus::Triggered => text += &notified::pages(session, client, incident).await,
+                TargetStatus::Acknowledged | TargetStatus::Snoozed(..) => {}
+            }
+        }
+    }
+    for incident in &result.unchanged {
+        text += &format!("{}: {}\n", view::headline(incident), describe_unchanged(incident, goal, &moment));
+    }
+    session.out.text(&text)?;
+    if matches!(goal, TargetStatus::Snoozed(..)) {
+        still_paging::after_snooze(session, client, &result.done).await;
+    }
+    Ok(())
+}
+
+/// `already acknowledged by ann 3m ago`.
+fn describe_unchanged(incident: &Incident, goal: TargetStatus, moment: &TimeFormat) -> String {
+    let (who, when) = match (goal, incident.acknowledgements.last()) {
+        (TargetStatus::Acknowledged, Some(last)) => (last.acknowledger.summary.as_deref(), &last.at),
+        _ => (view::changed_by(incident), &incident.last_status_change_at),
+    };
+    let who = who.map(|who| format!(" by {}", crate::output::escape(who)));
+    let when = (!when.is_empty()).then(|| format!(" {}", moment.phrase(when)));
+    format!("already {}{}{}", goal.status(), who.unwrap_or_default(), when.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::contains_word;
+
+    #[test]
+    fn a_name_is_a_word() {
+        for (text, name, expected) in [
+            ("cannot reach http://127.0.0.1:41123: connection refused", "11", false),
+            ("cannot reach http://127.0.0.1:11: connection refused", "11", false),
+            ("cannot reach http://127.0.0.1:80: connection refused", "1", false),
+            ("11 is already resolved", "11", true),
+            ("no incident `queue`", "queue", true),
+            ("no incident #11", "11", true),
+            ("the queues are full", "queue", false),
+        ] {
+            assert_eq!(contains_word(text, name), expected, "{name} in {text}");
+        }
+    }
+}

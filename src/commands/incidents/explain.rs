@@ -1,0 +1,58 @@
+//! `pd explain`: explains why users were or were not paged.
+
+use pd_client::times;
+use pd_wire::endpoints;
+use pd_wire::rest::analysis::Explanation;
+
+use crate::error::Exit;
+use crate::output::{TimeFormat, Tone, escape};
+use crate::session::{Session, find_incident};
+use crate::time_args;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd explain 12
+  $ pd explain disk-db-1 -o json";
+
+/// Explain why users were or were not paged
+///
+/// For each paged user, shows the level, schedule, layer and notification rule, and the result of each notification.
+/// For other users, shows why they were not paged: they were not on call, they were not next in line, or escalation
+/// stopped before it reached them.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Incident number, ID or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let incident = find_incident(&client, args.incident).await?;
+    let explanation = client.one(&endpoints::EXPLAIN_INCIDENT.call_at(&incident.head.id)).await?;
+    let now = session.now();
+    session.out.object("explanation", &explanation, |moment| describe(&explanation, moment), now)?;
+    Ok(Exit::Ok)
+}
+
+fn describe(explanation: &Explanation, moment: &TimeFormat) -> String {
+    let sentence = |text: &str| escape(&times::format_times(text, time_args::sentence_time));
+    let mut lines = vec![sentence(&explanation.summary)];
+    for person in &explanation.people {
+        let (word, tone) = match (person.paged, person.told) {
+            (_, true) => ("paged and notified", Tone::Good),
+            (true, false) => ("paged, no confirmed notification", Tone::Bad),
+            (false, false) => ("not paged", Tone::Faint),
+        };
+        lines.push(format!("\n{}: {}", escape(person.user.name()), tone.paint(word)));
+        for reason in &person.reasons {
+            let when = reason.at.as_ref().map_or_else(|| "now".to_owned(), |at| moment.show(at));
+            lines.push(format!("  {when}  {}", sentence(&reason.summary)));
+        }
+    }
+    if explanation.more > 0 {
+        lines.push(format!("\nand {} more people", explanation.more));
+    }
+    lines.join("\n")
+}

@@ -1,0 +1,220 @@
+//! `pd list`: lists incidents.
+
+mod live;
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_wire::rest::incident::Incident;
+use pd_wire::{endpoints, param};
+
+use super::view;
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::server::status::buffer::warn_of_buffered_alerts;
+use crate::session::Session;
+use crate::time_args::{Direction, ZoneArgs};
+
+const LIMIT_MAX: u32 = 10_000;
+
+const EXAMPLES: &str = "\
+Examples:
+  Open incidents:
+  $ pd list
+
+  Keep the list updated as incidents change:
+  $ pd list --watch
+
+  Print a line of JSON for each change to a high-urgency incident:
+  $ pd list -w --urgency high -o jsonl
+
+  Unacknowledged incidents for one service:
+  $ pd list --status triggered --service database
+
+  The last 7 days, as JSON Lines:
+  $ pd list --all --since 7d --limit 1000 -o jsonl
+
+  Opened last night:
+  $ pd list --all --since 'yesterday 22:00' --until 6:00
+
+  Assigned to you, oldest first:
+  $ pd list --me --sort created
+
+  P1 and P2 incidents:
+  $ pd list --priority P1,P2
+
+  IDs only, for piping to another command:
+  $ pd list --status triggered -q";
+
+/// List incidents
+///
+/// Tables have the most important incident first: by priority, urgency, severity, status and age. Other formats have
+/// the newest first.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Filter by status (repeatable) [default: triggered and acknowledged]
+    #[arg(long, value_name = "STATUS", value_parser = ["triggered", "acknowledged", "resolved", "held"])]
+    status: Vec<String>,
+    /// Include resolved incidents
+    #[arg(short, long, conflicts_with = "status")]
+    all: bool,
+    /// Filter by urgency
+    #[arg(long, value_name = "URGENCY", value_parser = ["high", "low"])]
+    urgency: Option<String>,
+    /// Filter by priority, such as P1 or `none` (repeatable)
+    #[arg(long, value_name = "PRIORITY", value_delimiter = ',')]
+    priority: Vec<String>,
+    /// Filter by service name or ID (repeatable)
+    #[arg(long, value_name = "SERVICE")]
+    service: Vec<String>,
+    /// Only your incidents: assigned to you, led by you, handed over to you, or with you as a responder
+    #[arg(long)]
+    me: bool,
+    /// Only held incidents: suppressed, paused or in maintenance
+    #[arg(long)]
+    held: bool,
+    /// Filter by dedup key
+    #[arg(short = 'k', long, value_name = "KEY")]
+    dedup_key: Option<String>,
+    /// Only incidents opened since this time (`monday 9:00`) or within this duration (7d)
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// Only incidents opened before this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    #[command(flatten)]
+    clock: ZoneArgs,
+    /// Watch for changes until Ctrl-C; updates the list in a terminal, otherwise prints one line per change
+    #[arg(short, long, conflicts_with = "until")]
+    watch: bool,
+    /// Maximum number of incidents
+    #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=i64::from(LIMIT_MAX)))]
+    limit: u32,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let result = list(session, args).await;
+    // A server that was restarted during a database outage has no incidents to list, but it has buffered alerts.
+    let is_loading = result.as_ref().is_err_and(|error| {
+        matches!(error.downcast_ref(), Some(pd_client::Error::Unavailable { status: 503, .. }))
+    });
+    if session.saw_stale() || is_loading {
+        let client = session.client().await?;
+        warn_of_buffered_alerts(session, &client).await;
+    }
+    result
+}
+
+async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
+    // Tables show `held` as a status, but the API has a separate filter for it.
+    if args.status.iter().any(|status| status == "held") {
+        if args.status.iter().any(|status| status != "held") {
+            anyhow::bail!(CliError::usage(
+                "`--status held` cannot be combined with another status",
+                "list held incidents separately, with `pd list --held`"
+            ));
+        }
+        args.status.clear();
+        args.held = true;
+    }
+    session.out.check_columns(&view::INCIDENT_COLUMNS)?;
+    let now = session.now();
+    let clock = args.clock.clock(now)?;
+    let time = |typed: &Option<String>| {
+        typed.as_deref().map(|typed| clock.parse(typed, Direction::Back)).transpose()
+    };
+    let (since, until) = (time(&args.since)?, time(&args.until)?);
+    if since.zip(until).is_some_and(|(since, until)| until < since) {
+        anyhow::bail!(CliError::usage(
+            "--until is before --since",
+            "swap them, or add a day such as `yesterday 22:00`"
+        ));
+    }
+    let client = session.client().await?;
+    let mut request = endpoints::LIST_INCIDENTS.call().with(param::SORT_INCIDENTS, "incident_number:desc");
+    let mut live = live::ListFilter::from_args(&args, since);
+    let statuses = match (args.all, args.status.is_empty()) {
+        (true, _) => Vec::new(),
+        (false, true) => vec!["triggered".to_owned(), "acknowledged".to_owned()],
+        (false, false) => args.status,
+    };
+    for status in statuses {
+        request = request.with(param::STATUSES, status);
+    }
+    if let Some(urgency) = args.urgency {
+        request = request.with(param::URGENCIES, urgency);
+    }
+    for id in lookup::ids(&client, Kind::Service, &args.service).await? {
+        live.services.push(id.clone());
+        request = request.with(param::SERVICE_IDS, id);
+    }
+    if args.me {
+        let user = lookup::current_user_id(&client).await?;
+        live.user = Some(user.clone());
+        request = request.with(param::USER_IDS, user).with(param::INVOLVED, "true");
+    }
+    for name in &args.priority {
+        let is_none = name.eq_ignore_ascii_case("none");
+        let id = if is_none { "none".to_owned() } else { lookup::id(&client, Kind::Priority, name).await? };
+        live.priorities.push(id.clone());
+        request = request.with(param::PRIORITY_IDS, id);
+    }
+    if session.out.is_table() {
+        request = request.with(param::ORDER, "importance");
+    }
+    if args.held {
+        if client.target().is_pagerduty() {
+            let path = "--held".to_owned();
+            return Err(pd_client::Error::PdOnly { path }.into());
+        }
+        request = request.with(param::HELD, "only");
+    }
+    if let Some(key) = args.dedup_key {
+        request = request.with(param::INCIDENT_KEY, key);
+    }
+    request = match (since, until) {
+        (None, None) => request.with(param::DATE_RANGE, "all"),
+        (since, until) => {
+            let request = request.with(param::SINCE, since.unwrap_or(Timestamp::EPOCH).to_iso());
+            // Times in requests have whole seconds: round up to include what has just opened.
+            request.with(param::UNTIL, until.unwrap_or(now.plus(Duration::from_secs(1))).to_iso())
+        }
+    };
+    if args.watch {
+        return live::run(session, &client, &request, live).await;
+    }
+    let mut listed = client.list::<Incident>(&request, args.limit as usize).await?;
+    // PagerDuty and older servers neither filter by priority nor order by importance.
+    listed.items.retain(|incident| live.has_priority(incident));
+    if session.out.is_table() {
+        listed.items.sort_by_key(|incident| incident.rank());
+    }
+    session.out.allow_pager();
+    let columns = view::list_columns(&session.out.time_format(now));
+    session.out.list("incident", &listed.items, &columns, now)?;
+    if listed.items.is_empty() && session.out.is_text() {
+        session.out.note("no incidents");
+        if !args.held && !client.target().is_pagerduty() {
+            let held = client.list::<Incident>(&request.with(param::HELD, "only"), 1).await;
+            if held.is_ok_and(|held| !held.items.is_empty()) {
+                session.out.note("held incidents are not shown; add --held to list them");
+            }
+        }
+    }
+    if let Some(incident) = listed.items.iter().find(|incident| incident.unreached) {
+        let number = incident.incident_number;
+        session.out.note(&format!("nobody has been reached for #{number}; see `pd explain {number}`"));
+    }
+    if listed.more {
+        let hint = match args.limit {
+            LIMIT_MAX.. => "use filters to narrow the list".to_owned(),
+            limit => format!("use --limit {} to show up to {0}", (limit * 10).min(LIMIT_MAX)),
+        };
+        let partial =
+            if session.out.sorts_or_filters() { ", and --sort and --filter did not see them" } else { "" };
+        session.out.note(&format!("more incidents match{partial}; {hint}"));
+    }
+    Ok(Exit::Ok)
+}

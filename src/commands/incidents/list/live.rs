@@ -1,0 +1,325 @@
+//! `pd list --watch`: updates the list as incidents change.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pd_base::clock::within;
+use pd_base::text;
+use pd_base::time::Timestamp;
+use pd_client::{Client, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::incident::Incident;
+
+use super::Args;
+use crate::error::Exit;
+use crate::incidents::follow::{self, ConnectionChange, Update, Updates};
+use crate::incidents::view;
+use crate::session::Session;
+use crate::time_args;
+
+/// Shortest and longest time between redraws; the times in the list change even when no incident does.
+const DRAW_MIN: Duration = Duration::from_millis(200);
+const DRAW_MAX: Duration = Duration::from_secs(15);
+
+/// The filters of the list, as far as an incident itself shows whether it matches.
+#[derive(Clone, Debug)]
+pub(super) struct ListFilter {
+    statuses: Vec<String>,
+    urgency: Option<String>,
+    /// Ids.
+    pub(super) services: Vec<String>,
+    /// IDs, or `none`.
+    pub(super) priorities: Vec<String>,
+    /// Only this user's incidents.
+    pub(super) user: Option<String>,
+    held: bool,
+    key: Option<String>,
+    since: Option<Timestamp>,
+    limit: usize,
+}
+
+impl ListFilter {
+    /// From the options; the caller adds the ids of the services.
+    pub(super) fn from_args(args: &Args, since: Option<Timestamp>) -> Self {
+        let statuses = match (args.all, args.status.is_empty()) {
+            (true, _) => vec!["triggered", "acknowledged", "resolved"],
+            (false, true) => vec!["triggered", "acknowledged"],
+            (false, false) => args.status.iter().map(String::as_str).collect(),
+        };
+        Self {
+            statuses: statuses.into_iter().map(str::to_owned).collect(),
+            urgency: args.urgency.clone(),
+            services: Vec::new(),
+            priorities: Vec::new(),
+            user: None,
+            held: args.held,
+            key: args.dedup_key.clone(),
+            since,
+            limit: args.limit as usize,
+        }
+    }
+
+    pub(super) fn has_priority(&self, incident: &Incident) -> bool {
+        let id = incident.priority.as_ref().map_or("none", |priority| &priority.head.id);
+        self.priorities.is_empty() || self.priorities.iter().any(|wanted| wanted == id)
+    }
+
+    fn matches(&self, incident: &Incident) -> bool {
+        let since = || Timestamp::parse(&incident.created_at);
+        self.statuses.iter().any(|status| status == incident.status.as_str())
+            && self.held == incident.hold.is_some()
+            && self.has_priority(incident)
+            && self.user.as_ref().is_none_or(|user| incident.involves(user))
+            && self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
+            && (self.services.is_empty() || self.services.contains(&incident.service.id))
+            && (self.key.is_none() || self.key == incident.incident_key)
+            && self.since.is_none_or(|wanted| since().is_some_and(|at| wanted <= at))
+    }
+}
+
+/// The listed incidents, newest first.
+#[derive(Debug, Default)]
+struct List(BTreeMap<Reverse<u64>, Typed<Incident>>);
+
+impl List {
+    /// Updates an incident; returns whether that changes the list. One that was listed for a reason that only the
+    /// server knows (the key of a further alert, or a handoff) stays while nothing else excludes it.
+    fn observe(&mut self, incident: Typed<Incident>, wanted: &ListFilter) -> bool {
+        let number = Reverse(incident.incident_number);
+        let known = self.0.get(&number);
+        let was_own = |user: &String| known.is_some_and(|known| known.involves(user));
+        let user = wanted.user.clone().filter(|user| was_own(user) && incident.resolved_at.is_none());
+        let keyless = ListFilter { key: None, user, ..wanted.clone() };
+        let takes = wanted.matches(&incident) || (known.is_some() && keyless.matches(&incident));
+        match (takes, known) {
+            (true, Some(known)) if *known == incident => false,
+            (true, _) => {
+                self.0.insert(number, incident);
+                if self.0.len() > wanted.limit {
+                    let least_important =
+                        self.0.iter().max_by_key(|(_, incident)| incident.rank()).map(|(number, _)| *number);
+                    self.0.remove(&least_important.unwrap_or(number));
+                }
+                true
+            }
+            (false, known) => {
+                let was = known.is_some();
+                self.0.remove(&number);
+                was
+            }
+        }
+    }
+}
+
+/// Shows the list until Ctrl-C.
+pub(super) async fn run(
+    session: &mut Session,
+    client: &Client,
+    request: &Call<Paged<Incident>>,
+    wanted: ListFilter,
+) -> anyhow::Result<Exit> {
+    let mut changes =
+        Updates::new(client, follow::UpdateFilter { incidents: true, ..follow::UpdateFilter::default() });
+    let mut shown = LiveList {
+        filter: wanted,
+        list: List::default(),
+        lines: BTreeMap::new(),
+        listed: false,
+        footer: None,
+    };
+    let clock = session.clock().clone();
+    let screen = session.out.can_redraw();
+    // Time of the first change since the list was drawn.
+    let mut stale_since: Option<Duration> = None;
+    loop {
+        let now = clock.monotonic();
+        let left = stale_since.map_or(DRAW_MAX, |since| (since + DRAW_MIN).saturating_sub(now));
+        if left.is_zero() {
+            stale_since = None;
+            shown.draw(session)?;
+            continue;
+        }
+        let Some(news) = within(&*clock, left, changes.next()).await else {
+            if screen && shown.listed {
+                stale_since = None;
+                shown.draw(session)?;
+            }
+            continue;
+        };
+        let changed = shown.handle(session, client, request, news?).await?;
+        if changed && screen {
+            stale_since = stale_since.or(Some(now));
+        }
+    }
+}
+
+struct LiveList {
+    filter: ListFilter,
+    list: List,
+    /// The last printed line of each incident, where output is line by line.
+    lines: BTreeMap<u64, String>,
+    listed: bool,
+    /// State of the connection.
+    footer: Option<String>,
+}
+
+impl LiveList {
+    /// Handles an update; returns whether the screen must be redrawn.
+    async fn handle(
+        &mut self,
+        session: &mut Session,
+        client: &Client,
+        request: &Call<Paged<Incident>>,
+        news: Update,
+    ) -> anyhow::Result<bool> {
+        match news {
+            Update::Reset => self.listed = false,
+            // Only the server knows which resolved incidents belong to the list.
+            Update::Synced if !self.listed => {
+                let mut before = std::mem::take(&mut self.list);
+                for incident in client.list::<Incident>(request, self.filter.limit).await?.items {
+                    let number = Reverse(incident.incident_number);
+                    if before.0.remove(&number).as_ref() != Some(&incident) {
+                        self.print(session, &incident)?;
+                    }
+                    self.list.0.insert(number, incident);
+                }
+                self.listed = true;
+                return Ok(true);
+            }
+            Update::Incident(incident) if self.listed => {
+                let changed = self.list.observe((*incident).clone(), &self.filter);
+                if changed {
+                    self.print(session, &incident)?;
+                }
+                return Ok(changed);
+            }
+            Update::Synced | Update::Incident(_) | Update::Entry(_) => {}
+            Update::Connection(change) => {
+                let text = change.text(session.now());
+                if session.out.can_redraw() {
+                    let is_online =
+                        matches!(change, ConnectionChange::Online { .. } | ConnectionChange::DatabaseBack);
+                    self.footer = (!is_online).then_some(text);
+                    return Ok(true);
+                }
+                session.out.note(&text);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Prints an incident where output is line by line, unless its line for people is the same as before.
+    fn print(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
+        if session.out.can_redraw() {
+            return Ok(());
+        }
+        let number = incident.incident_number;
+        let now = session.now();
+        if !session.out.has_whole_objects() {
+            let moment = session.out.time_format(now);
+            let cells =
+                view::INCIDENT_COLUMNS.iter().map(|column| (column.cell)(incident, &moment).to_string());
+            let line = cells.collect::<Vec<_>>().join("\t");
+            if self.lines.get(&number) == Some(&line) {
+                return Ok(());
+            }
+            self.lines.insert(number, line);
+            while self.lines.len() > 4 * self.filter.limit {
+                self.lines.pop_first();
+            }
+        }
+        session.out.print_item("incident", incident, &view::INCIDENT_COLUMNS, now)?;
+        Ok(())
+    }
+
+    fn draw(&self, session: &mut Session) -> anyhow::Result<()> {
+        let now = session.now();
+        let mut items: Vec<_> = self.list.0.values().cloned().collect();
+        items.sort_by_key(|incident| incident.rank());
+        let count = match items.len() {
+            0 => "no incidents".to_owned(),
+            count => text::count_of(count, "incident"),
+        };
+        let below = match &self.footer {
+            Some(footer) => format!("{count}; {footer}"),
+            None => format!("{count} at {}", time_args::local_time(now, now)),
+        };
+        let columns = view::list_columns(&session.out.time_format(now));
+        session.out.redraw(&items, &columns, &below, now)?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn wanted() -> ListFilter {
+        ListFilter {
+            statuses: vec!["triggered".to_owned(), "acknowledged".to_owned()],
+            urgency: Some("high".to_owned()),
+            services: vec!["PS".to_owned()],
+            priorities: Vec::new(),
+            user: None,
+            held: false,
+            key: Some("k".to_owned()),
+            since: Timestamp::parse("2026-01-05T07:00:00Z"),
+            limit: 2,
+        }
+    }
+
+    fn read(json: Value) -> Typed<Incident> {
+        Typed::read(json).unwrap()
+    }
+
+    fn incident(number: u64) -> Value {
+        json!({
+            "incident_number": number, "status": "triggered", "urgency": "high", "service": {"id": "PS"},
+            "incident_key": "k", "created_at": "2026-01-05T07:00:00Z", "hold": null,
+        })
+    }
+
+    #[test]
+    fn takes_what_the_server_would_list() {
+        assert!(wanted().matches(&read(incident(1))));
+        for (field, value) in [
+            ("status", json!("resolved")),
+            ("urgency", json!("low")),
+            ("service", json!({"id": "PT"})),
+            ("incident_key", json!("other")),
+            ("created_at", json!("2026-01-05T06:59:59Z")),
+            ("hold", json!({"type": "paused"})),
+        ] {
+            let mut other = incident(1);
+            other[field] = value;
+            assert!(!wanted().matches(&read(other)), "{field}");
+        }
+        let any = ListFilter { urgency: None, services: Vec::new(), key: None, since: None, ..wanted() };
+        assert!(any.matches(&read(json!({"status": "acknowledged"}))));
+    }
+
+    #[test]
+    fn a_list_changes_when_it_looks_different() {
+        let mut list = List::default();
+        let mut note = |incident: Value| list.observe(read(incident), &wanted());
+        assert!(note(incident(1)));
+        assert!(!note(incident(1)));
+        let mut other_key = incident(1);
+        other_key["incident_key"] = json!("later");
+        assert!(note(other_key.clone()));
+        other_key["incident_number"] = json!(9);
+        assert!(!note(other_key));
+        assert!(note(incident(2)) && note(incident(3)));
+        let mut resolved = incident(3);
+        resolved["status"] = json!("resolved");
+        assert!(note(resolved.clone()) && !note(resolved));
+        let numbers: Vec<u64> = list.0.keys().map(|number| number.0).collect();
+        assert_eq!(numbers, [2]);
+    }
+}

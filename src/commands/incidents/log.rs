@@ -1,0 +1,168 @@
+//! `pd log`: an incident's timeline.
+
+use pd_client::{Client, Listed, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::{endpoints, param};
+
+use super::follow::{self, SeenIds, Update, UpdateFilter, Updates};
+use super::view;
+use crate::error::Exit;
+use crate::output::{Cell, Column, column, shrinking, wide};
+use crate::session::{Session, find_incident};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd log 12
+  $ pd log disk-db-1 -o jsonl
+
+  Follow new entries:
+  $ pd log 12 -f
+
+  Follow all incidents, as JSON Lines:
+  $ pd log -f -o jsonl";
+
+/// Default limits of entries: of one incident, and of all.
+const ENTRIES_OF_INCIDENT: u32 = 1_000;
+const ENTRIES_OF_ALL: u32 = 10;
+/// Maximum number of entries that are fetched after the server was unreachable.
+const MISSED_MAX: usize = 1_000;
+
+/// Columns of followed entries.
+pub(crate) const FOLLOW_COLUMNS: [Column<LogEntry>; 5] = [
+    column("WHEN", |entry, moment| follow::time_cell(&entry.created_at, moment)),
+    column("INCIDENT", |entry, _| Cell::new(incident_number(entry))),
+    shrinking("WHAT", |entry, moment| Cell::new(view::entry_text(entry, moment))),
+    wide("WHO", |entry, _| Cell::new(entry.agent.name())),
+    wide("ID", |entry, _| Cell::new(&entry.head.id)),
+];
+
+/// `#12`, the beginning of an incident's summary.
+fn incident_number(entry: &LogEntry) -> &str {
+    let summary = entry.incident.name();
+    let number = summary.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+    number.map_or(summary, |(number, _)| number)
+}
+
+/// Show an incident's timeline
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Incident number, ID or dedup key; omit it with --follow to follow all incidents
+    #[arg(value_name = "INCIDENT", required_unless_present = "follow")]
+    incident: Option<String>,
+    /// Follow new entries until Ctrl-C
+    #[arg(short, long)]
+    follow: bool,
+    /// Number of recent entries to show [default: 1000 for one incident, 10 for all incidents]
+    #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    limit: Option<u32>,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let id = match args.incident {
+        Some(name) => Some(find_incident(&client, name).await?.into_inner().head.id),
+        None => None,
+    };
+    let limit =
+        args.limit.unwrap_or(if id.is_some() { ENTRIES_OF_INCIDENT } else { ENTRIES_OF_ALL }) as usize;
+    if args.follow {
+        return follow(session, &client, id.as_deref(), limit).await;
+    }
+    let mut log = latest(&client, id.as_deref(), limit).await?;
+    log.items.reverse();
+    session.out.allow_pager();
+    session.out.list("log_entry", &log.items, &view::TIMELINE_COLUMNS, session.now())?;
+    if log.more {
+        session.out.note("older entries are not shown; increase --limit to see them");
+    }
+    Ok(Exit::Ok)
+}
+
+/// The latest entries of an incident or of all, newest first.
+pub(crate) async fn latest(
+    client: &Client,
+    id: Option<&str>,
+    limit: usize,
+) -> Result<Listed<LogEntry>, pd_client::Error> {
+    client.list(&request(id), limit).await
+}
+
+pub(super) fn request(id: Option<&str>) -> Call<Paged<LogEntry>> {
+    match id {
+        Some(id) => endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(id),
+        None => endpoints::LIST_LOG_ENTRIES.call(),
+    }
+}
+
+async fn follow(
+    session: &mut Session,
+    client: &Client,
+    id: Option<&str>,
+    limit: usize,
+) -> anyhow::Result<Exit> {
+    let wanted =
+        UpdateFilter { entries: true, incident_id: id.map(str::to_owned), ..UpdateFilter::default() };
+    let mut changes = Updates::new(client, wanted);
+    let mut shown = PrintedEntries::default();
+    // The stream's initial state may repeat or lack entries, so a list request replaces it.
+    let mut listed = false;
+    loop {
+        match changes.next().await? {
+            Update::Reset => listed = false,
+            Update::Synced => {
+                if !std::mem::replace(&mut listed, true) {
+                    let missed = shown.fetch_missed(client, id, limit).await?;
+                    for entry in missed {
+                        shown.print(session, &entry)?;
+                    }
+                }
+            }
+            Update::Entry(entry) if listed => shown.print(session, &entry)?,
+            Update::Entry(_) | Update::Incident(_) => {}
+            Update::Connection(change) => {
+                let text = change.text(session.now());
+                session.out.note(&text);
+            }
+        }
+    }
+}
+
+#[derive(Default)]
+struct PrintedEntries {
+    seen: SeenIds,
+    /// `created_at` of the newest printed entry.
+    newest: Option<String>,
+}
+
+impl PrintedEntries {
+    /// Entries since the newest printed one, oldest first; at first the latest `limit`.
+    async fn fetch_missed(
+        &self,
+        client: &Client,
+        id: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<Typed<LogEntry>>, pd_client::Error> {
+        let mut listed = match &self.newest {
+            None => latest(client, id, limit).await?,
+            Some(newest) => client.list(&request(id).with(param::SINCE, newest), MISSED_MAX).await?,
+        };
+        listed.items.reverse();
+        Ok(listed.items)
+    }
+
+    fn print(&mut self, session: &mut Session, entry: &Typed<LogEntry>) -> anyhow::Result<()> {
+        if !self.seen.add(&entry.head.id) {
+            return Ok(());
+        }
+        let at = entry.created_at.as_str();
+        if self.newest.as_deref().is_none_or(|newest| newest < at) {
+            self.newest = Some(at.to_owned());
+        }
+        let now = session.now();
+        session.out.print_item("log_entry", entry, &FOLLOW_COLUMNS, now)?;
+        Ok(())
+    }
+}

@@ -1,0 +1,35 @@
+//! The commands that `pd --help` lists under "Incidents", and what only they share.
+
+pub mod ack;
+pub mod bulk;
+pub mod change;
+pub mod change_status;
+pub mod coordinate;
+pub mod explain;
+pub mod follow;
+pub mod link;
+pub mod list;
+pub mod log;
+pub mod me;
+pub mod merge;
+pub mod message;
+pub mod note;
+mod notified;
+pub mod open;
+pub mod page;
+pub mod postmortem;
+pub mod resolve;
+pub mod responder;
+mod selection;
+pub mod show;
+pub mod snooze;
+pub mod still_paging;
+mod subscriptions;
+pub mod trigger;
+pub mod tui;
+pub mod unack;
+pub mod undo;
+pub mod update;
+pub mod view;
+pub mod wait;
+pub mod watch;

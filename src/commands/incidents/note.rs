@@ -1,0 +1,99 @@
+//! `pd note`: adds, edits or deletes a note.
+
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::note::NoteCreate;
+use serde_json::json;
+
+use super::view;
+use crate::arguments;
+use crate::confirmation::Confirmation;
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::session::{Session, find_incident};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd note 12 'restarted the replica; watching it'
+  $ ./diagnose.sh | pd note 12 -
+
+  Edit or delete a note (list note IDs with `pd api GET /incidents/12/notes`):
+  $ pd note 12 'restarted both replicas' --edit Q1A2B3C4D5E6F7
+  $ pd note 12 --delete Q1A2B3C4D5E6F7";
+
+/// Add, edit or delete a note
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Incident number, ID or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+    /// Note text; `-` reads standard input [default: prompt in a terminal]
+    #[arg(value_name = "TEXT")]
+    text: Vec<String>,
+    /// ID of the note to edit
+    #[arg(long, value_name = "NOTE", conflicts_with = "delete")]
+    edit: Option<String>,
+    /// ID of the note to delete
+    #[arg(long, value_name = "NOTE", conflicts_with = "text")]
+    delete: Option<String>,
+    #[command(flatten)]
+    confirmation: Confirmation,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if let Some(note) = &args.delete {
+        return delete(session, args.incident, note, args.confirmation, args.dry).await;
+    }
+    let content = if args.text.concat().is_empty() {
+        session.out.prompt("Note:")?
+    } else {
+        arguments::text(&args.text)?
+    };
+    let content = content.trim();
+    if content.is_empty() {
+        anyhow::bail!(CliError::usage("the note is empty", "enter the text of the note"));
+    }
+    let client = session.client().await?;
+    let incident = find_incident(&client, args.incident).await?;
+    view::warn_if_merged(session, &incident);
+    let (id, new) = (&incident.head.id, NoteCreate { content: content.to_owned() });
+    let what = match &args.edit {
+        None => format!("add a note to {}", view::headline(&incident)),
+        Some(_) => format!("edit a note on {}", view::headline(&incident)),
+    };
+    if let Some(exit) = args.dry.report(session, "note", &new, &what)? {
+        return Ok(exit);
+    }
+    let note = match &args.edit {
+        None => client.add_note(id, content).await?,
+        Some(note) => client.submit(endpoints::UPDATE_NOTE.send_to((&id, &note), One(new))).await?,
+    };
+    let now = session.now();
+    let did = if args.edit.is_some() { "edited a note on" } else { "added a note to" };
+    session.out.object("note", &note, |_| format!("{did} {}", view::headline(&incident)), now)?;
+    Ok(Exit::Ok)
+}
+
+async fn delete(
+    session: &mut Session,
+    incident: String,
+    note: &str,
+    confirmation: Confirmation,
+    dry: DryRun,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let incident = crate::session::find_incident(&client, incident).await?;
+    let gone = json!({"id": note, "type": "note"});
+    let what = format!("delete a note on {}", view::headline(&incident));
+    if let Some(exit) = dry.report(session, "note", &gone, &what)? {
+        return Ok(exit);
+    }
+    confirmation.ask(session, &what)?;
+    client.execute(endpoints::DELETE_NOTE.call_at((&incident.head.id, &note))).await?;
+    let now = session.now();
+    session.out.object("note", &gone, |_| format!("deleted a note on {}", view::headline(&incident)), now)?;
+    Ok(Exit::Ok)
+}

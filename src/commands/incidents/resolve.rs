@@ -1,0 +1,188 @@
+//! `pd resolve`: resolves incidents.
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_client::incidents::IncidentName;
+use pd_client::{Client, Timeouts};
+use pd_wire::event::Enqueue;
+use serde_json::Value;
+
+use super::bulk::{self, Bulk};
+use super::change_status::{self, BulkResult, TargetStatus};
+use super::trigger::{self, DeliveryArgs};
+use super::{selection, view};
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::output::Format;
+use crate::session::{Session, incident_names};
+
+const EXAMPLES: &str = "\
+Examples:
+  By number, ID or dedup key:
+  $ pd resolve 12
+  $ pd resolve 12 Q1A2B3C4D5E6F7 disk-db-1
+
+  With a note on how it was resolved:
+  $ pd resolve 12 -m 'rolled back 2.4.1'
+
+  From the script that triggered the incident, using the same dedup key (no token needed):
+  $ pd resolve --event disk-db-1
+
+  If it was triggered with --service, pass the same service:
+  $ pd resolve --event disk-db-1 --service database
+
+  All open incidents for one service:
+  $ pd resolve --service database --all -y";
+
+/// Resolve incidents
+///
+/// If the server is unreachable or no token is set, dedup keys are resolved by sending a resolve event. While the
+/// server is unreachable, the event is spooled locally and retried in the background for a day, and the command exits
+/// with code 8.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Treat all arguments as dedup keys and send resolve events without looking up the incidents
+    #[arg(short, long, conflicts_with = "all", group = "scope")]
+    event: bool,
+    /// Note on how the incidents were resolved
+    #[arg(short, long, value_name = "TEXT", conflicts_with = "event")]
+    message: Option<String>,
+    /// Exit with code 3 if all incidents were already resolved
+    #[arg(long, conflicts_with = "event")]
+    error_unchanged: bool,
+    /// Show changes without making them
+    #[arg(long, conflicts_with = "event")]
+    dry_run: bool,
+    #[command(flatten)]
+    bulk: Bulk,
+    #[command(flatten)]
+    delivery: DeliveryArgs,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let mut result = BulkResult::new(args.dry_run);
+    result.resolution.clone_from(&args.message);
+    if args.bulk.all {
+        return bulk::run(session, TargetStatus::Resolved, args.bulk, result).await;
+    }
+    let names = incident_names(args.bulk.incidents)?;
+    if args.dry_run {
+        return change_status::change_by_name(
+            session,
+            names,
+            TargetStatus::Resolved,
+            true,
+            args.error_unchanged,
+        )
+        .await;
+    }
+    session.out.check_columns(&view::INCIDENT_COLUMNS)?;
+    let events = session.client_for_events()?;
+    if args.event {
+        let mut exit = Exit::Ok;
+        let mut services = args.bulk.service;
+        // Only a list needs the server, which may be unreachable.
+        if services.iter().any(|name| name.contains(','))
+            && let Some(ids) = list_of_services(&events, &services).await?
+        {
+            services = ids;
+        }
+        // Without a service, the routing key decides.
+        let services: Vec<_> = if services.is_empty() {
+            vec![None]
+        } else {
+            services.iter().map(|name| Some(name.as_str())).collect()
+        };
+        for service in services {
+            let came = send_events(session, &events, &names, service, &args.delivery).await?;
+            exit = if came == Exit::Ok { exit } else { came };
+        }
+        return Ok(exit);
+    }
+    let (keys, others): (Vec<_>, Vec<_>) =
+        names.into_iter().partition(|name| matches!(IncidentName::guess(name), IncidentName::DedupKey(_)));
+    // An event cannot carry the note.
+    let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none();
+    if others.is_empty() && can_send && events.target().token.is_none() {
+        return send_events(session, &events, &keys, None, &args.delivery).await;
+    }
+
+    let client = session.client().await?;
+    let mut found = Vec::new();
+    let mut away = Vec::new();
+    for (name, lookup) in selection::find(session, &client, [others, keys].concat()).await? {
+        let is_key = matches!(IncidentName::guess(&name), IncidentName::DedupKey(_));
+        match lookup {
+            Err(error) if error.is_unavailable() && is_key && can_send => away.push(name),
+            // The rest of an unquoted note would be taken for dedup keys.
+            Err(error @ pd_client::Error::NotFound { .. }) if is_key && args.message.is_some() => {
+                let hint =
+                    "nothing was resolved; if that is part of the note, quote it: -m 'rolled back 2.4.1'";
+                return Err(CliError::not_found(error.to_string(), hint).into());
+            }
+            lookup => found.push((name, lookup)),
+        }
+    }
+    change_status::change_all(session, &client, TargetStatus::Resolved, found, &mut result).await;
+    change_status::print(session, &client, &result, TargetStatus::Resolved).await?;
+    if args.message.is_some() && !result.unchanged.is_empty() {
+        let numbers = view::numbers(&result.unchanged);
+        session.out.warn(&format!("the note was not added to {numbers}; add it with `pd note`"));
+    }
+    if away.is_empty() {
+        return Ok(result.exit(args.error_unchanged, false));
+    }
+    // The lookup has already waited for the server.
+    let once = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
+    let exit = send_events(session, &events.with_timeouts(once), &away, None, &args.delivery).await?;
+    match result.exit(false, true) {
+        Exit::Ok => Ok(exit),
+        failed => Ok(failed),
+    }
+}
+
+/// The IDs of the services. `None`: the server is unavailable, so the events are spooled with the names as typed.
+async fn list_of_services(client: &Client, names: &[String]) -> anyhow::Result<Option<Vec<String>>> {
+    match lookup::ids(client, Kind::Service, names).await {
+        Err(error) if error.downcast_ref().is_some_and(pd_client::Error::is_unavailable) => Ok(None),
+        ids => ids.map(Some),
+    }
+}
+
+async fn send_events(
+    session: &mut Session,
+    client: &Client,
+    keys: &[String],
+    service: Option<&str>,
+    delivery: &DeliveryArgs,
+) -> anyhow::Result<Exit> {
+    let mut exit = Exit::Ok;
+    for key in keys {
+        let event = Enqueue {
+            event_action: Some("resolve".into()),
+            dedup_key: Some(key.as_str().into()),
+            ..Enqueue::default()
+        };
+        let mut event: Value = serde_json::to_value(&event)?;
+        trigger::set_destination(&mut event, service, delivery, client)?;
+        let (came, answer) = trigger::send_or_spool(session, client, event, delivery).await?;
+        if session.out.is_quiet() {
+            session.out.text(&crate::output::escape(key))?;
+        } else if session.out.is_text() {
+            let what = if came == Exit::Ok { "resolve accepted" } else { "resolve spooled" };
+            session.out.text(&format!("{what}: {}", crate::output::escape(key)))?;
+        } else if session.out.is_unchanged() && session.out.format() == Format::Json {
+            // One line each, as there may be several.
+            session.out.text(&trigger::json_line(&answer))?;
+        } else {
+            let now = session.now();
+            session.out.object("event", &answer, |_| String::new(), now)?;
+        }
+        if came != Exit::Ok {
+            exit = came;
+        }
+    }
+    Ok(exit)
+}

@@ -1,0 +1,232 @@
+//! `pd responder`: requests responders for an incident, and answers such requests.
+
+use pd_base::kind::Kind;
+use pd_client::Client;
+use pd_client::Request;
+use pd_wire::endpoints;
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::reference::{Reference, ReferenceInput};
+use pd_wire::rest::responder::CancelTarget;
+use pd_wire::rest::responder::{
+    NewTarget, RequestCancel, RequestCreate, RequestReply, Responder, ResponderRequest,
+};
+
+use super::{notified, view};
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::lookup;
+use crate::output::escape;
+use crate::session::{Session, find_incident};
+
+/// Request responders, or reply to a request
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    what: Command,
+}
+
+const ADD: &str = "\
+Examples:
+  $ pd responder add 12 bob cleo -m 'the replica is not catching up'
+  $ pd responder add 12 --policy database";
+const JOIN: &str = "\
+Examples:
+  $ pd responder join 12";
+const DECLINE: &str = "\
+Examples:
+  $ pd responder decline 12";
+const CANCEL: &str = "\
+Examples:
+  $ pd responder cancel 12
+  $ pd responder cancel 12 --user bob";
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Request additional responders; escalation continues as usual
+    #[command(after_long_help = ADD)]
+    Add {
+        /// Incident number, ID or dedup key
+        #[arg(value_name = "INCIDENT")]
+        incident: String,
+        /// Users to request: name, email, ID or `me`
+        #[arg(value_name = "USER", required_unless_present_any = ["user", "policy"])]
+        users: Vec<String>,
+        /// User to request, as an option (repeatable)
+        #[arg(long, value_name = "USER")]
+        user: Vec<String>,
+        /// Request the first level of this escalation policy
+        #[arg(long, value_name = "POLICY")]
+        policy: Vec<String>,
+        /// Message to the responders
+        #[arg(short, long, value_name = "TEXT", default_value = "")]
+        message: String,
+        #[command(flatten)]
+        dry: DryRun,
+    },
+    /// Accept a responder request
+    #[command(after_long_help = JOIN)]
+    Join(Subject),
+    /// Decline a responder request
+    #[command(after_long_help = DECLINE)]
+    Decline(Subject),
+    /// Cancel pending responder requests
+    #[command(after_long_help = CANCEL)]
+    Cancel {
+        #[command(flatten)]
+        incident: Subject,
+        /// Only cancel requests to this user (repeatable)
+        #[arg(long, value_name = "USER")]
+        user: Vec<String>,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+struct Subject {
+    /// Incident number, ID or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let (name, dry) = match &args.what {
+        Command::Add { incident, dry, .. } => (incident, *dry),
+        Command::Join(subject) | Command::Decline(subject) | Command::Cancel { incident: subject, .. } => {
+            (&subject.incident, subject.dry)
+        }
+    };
+    let incident = find_incident(&client, name.clone()).await?;
+    let reply = |state: &str, verb: &str| {
+        let body = RequestReply { state: state.to_owned() };
+        (
+            Request::from(&endpoints::ANSWER_RESPONDER_REQUEST.send_to(&incident.head.id, body)),
+            format!("{verb} the responder request for"),
+        )
+    };
+    let mut requested = Vec::new();
+    let (call, what) = match &args.what {
+        Command::Add { users, user, policy, message, .. } => {
+            requested = lookup::references(&client, Kind::User, &[users.as_slice(), user].concat()).await?;
+            let policies = lookup::references(&client, Kind::Policy, policy).await?;
+            let responder_request_targets =
+                targets(Kind::User, &requested).chain(targets(Kind::Policy, &policies)).collect();
+            let body = RequestCreate {
+                requester_id: None,
+                message: Some(message.clone()),
+                responder_request_targets,
+            };
+            let what = format!("ask {} to help with", notified::names(requested.iter().chain(&policies)));
+            (Request::from(&endpoints::REQUEST_RESPONDERS.send_to(&incident.head.id, body)), what)
+        }
+        Command::Join(_) => reply("joined", "accept"),
+        Command::Decline(_) => reply("declined", "decline"),
+        Command::Cancel { user, .. } => {
+            let users = lookup::references(&client, Kind::User, user).await?;
+            let body = RequestCancel {
+                responder_request_targets: targets(Kind::User, &users).map(CancelTarget::Nested).collect(),
+            };
+            let what = match users.as_slice() {
+                [] => "cancel all pending responder requests for".to_owned(),
+                users => format!("cancel the responder requests to {} for", notified::names(users)),
+            };
+            (Request::from(&endpoints::CANCEL_RESPONDER_REQUEST.send_to(&incident.head.id, body)), what)
+        }
+    };
+    let what = format!("{what} {}", view::headline(&incident));
+    if let Some(exit) = dry.report(session, "responder_request", &call.body, &what)? {
+        return Ok(exit);
+    }
+    let request =
+        client.one_at::<ResponderRequest>(&call.with_key(client.fresh_key()), "responder_request").await?;
+
+    // The response is the incident's latest request, which is not this one if the server had nothing to do.
+    let mut text = describe_request(&incident, &request);
+    if session.out.is_prose()
+        && !client.target().is_pagerduty()
+        && let Ok(after) = client.incident(&incident.head.id).await
+    {
+        text = match args.what {
+            Command::Add { .. } => describe_added(session, &client, &incident, &after, &requested).await,
+            Command::Join(_) | Command::Decline(_) | Command::Cancel { .. } => {
+                describe_replies(&incident, &after)
+            }
+        };
+    }
+    session.out.object("responder_request", &request, |_| text, session.now())?;
+    Ok(Exit::Ok)
+}
+
+/// The responders who are new, or whose state has changed.
+pub(super) fn changed<'a>(before: &Incident, after: &'a Incident) -> Vec<&'a Responder> {
+    let is_known = |responder: &Responder| {
+        let mut known = before.incidents_responders.iter();
+        known.any(|known| known.user.id == responder.user.id && known.state == responder.state)
+    };
+    after.incidents_responders.iter().filter(|responder| !is_known(responder)).collect()
+}
+
+fn targets(kind: Kind, references: &[Reference]) -> impl Iterator<Item = NewTarget> {
+    references
+        .iter()
+        .map(move |target| NewTarget { responder_request_target: ReferenceInput::new(kind, &target.id) })
+}
+
+async fn describe_added(
+    session: &mut Session,
+    client: &Client,
+    before: &Incident,
+    after: &Incident,
+    requested: &[Reference],
+) -> String {
+    let headline = view::headline(after);
+    let asked = changed(before, after);
+    let is_asked = |id: &str| asked.iter().any(|responder| responder.user.id == id);
+    let mut lines = Vec::new();
+    if asked.is_empty() {
+        lines.push(format!("{headline}: everyone was already asked; nothing changed"));
+    } else {
+        let names = notified::names(asked.iter().map(|responder| &responder.user));
+        lines.push(format!("asked {names} to help with {headline}"));
+        let summary = notified::summary(client, after).await.unwrap_or_default();
+        let recipients = summary.page_recipients.only(is_asked);
+        view::warn_unreachable(session, &recipients);
+        if !recipients.is_empty() {
+            lines.push(format!("  paging {}", escape(&recipients.describe(notified::NAMES_MAX))));
+        }
+    }
+    for responder in &after.incidents_responders {
+        if requested.iter().any(|user| user.id == responder.user.id) && !is_asked(&responder.user.id) {
+            let reason =
+                if responder.state == "joined" { "already joined" } else { "already asked, no reply yet" };
+            lines.push(format!("  skipped {}: {reason}", escape(responder.user.name())));
+        }
+    }
+    lines.join("\n")
+}
+
+fn describe_replies(before: &Incident, after: &Incident) -> String {
+    let headline = view::headline(after);
+    let describe = |responder: &Responder| {
+        let name = escape(responder.user.name());
+        match responder.state.as_str() {
+            "joined" => format!("{name} joined {headline}"),
+            "declined" => format!("{name} declined to help with {headline}"),
+            "cancelled" => format!("canceled the request to {name} for {headline}"),
+            state => format!("{name}: {} on {headline}", escape(state)),
+        }
+    };
+    let lines: Vec<_> = changed(before, after).into_iter().map(describe).collect();
+    if lines.is_empty() { format!("{headline}: nothing changed") } else { lines.join("\n") }
+}
+
+fn describe_request(incident: &Incident, request: &ResponderRequest) -> String {
+    let mut text = format!("{}\n", view::headline(incident));
+    for target in &request.responder_request_targets {
+        for responder in &target.responder_request_target.incidents_responders {
+            text += &format!("  {}: {}\n", escape(responder.user.name()), escape(&responder.state));
+        }
+    }
+    text
+}

@@ -1,0 +1,147 @@
+//! Finds the incidents that a command's arguments name, including ranges such as `4-15` and lists such as `4,7`.
+
+use std::ops::RangeInclusive;
+
+use pd_base::text::count_of;
+use pd_client::{Client, Error, Typed};
+use pd_wire::rest::incident::{Incident, IncidentStatus};
+
+use super::change_status::find_all;
+use crate::session::Session;
+
+/// Maximum number of incidents in one argument: as many as one request changes.
+const RANGE_MAX: u64 = 250;
+
+/// A name, and the result of looking it up.
+pub(super) type Lookup = (String, Result<Typed<Incident>, Error>);
+
+/// Looks up each name. A dedup key wins over a range that is written the same way.
+///
+/// # Errors
+/// A name is ambiguous. That is a usage error, so the command must not act on the other names either.
+pub(super) async fn find(
+    session: &mut Session,
+    client: &Client,
+    names: Vec<String>,
+) -> anyhow::Result<Vec<Lookup>> {
+    let found = find_all(client, &names).await;
+    let mut lookups = Vec::new();
+    for (name, result) in names.into_iter().zip(found) {
+        match (result, parse_ranges(&name)) {
+            (Err(error @ Error::Ambiguous { .. }), _) => return Err(error.into()),
+            (Err(Error::NotFound { .. }), Some(ranges)) => {
+                match expand(session, client, &name, &ranges).await {
+                    Ok(expanded) => lookups.extend(expanded),
+                    Err(error) => lookups.push((name, Err(error))),
+                }
+            }
+            (result, _) => lookups.push((name, result)),
+        }
+    }
+    Ok(lookups)
+}
+
+/// As [`find`], for a command that needs every incident. Each is returned once.
+pub(super) async fn find_every(
+    session: &mut Session,
+    client: &Client,
+    names: Vec<String>,
+) -> anyhow::Result<Vec<Typed<Incident>>> {
+    let mut incidents: Vec<Typed<Incident>> = Vec::new();
+    for (_, result) in find(session, client, names).await? {
+        let incident = result?;
+        if !incidents.iter().any(|known| known.head.id == incident.head.id) {
+            incidents.push(incident);
+        }
+    }
+    Ok(incidents)
+}
+
+/// Whether the word consists of incident numbers: `4`, `4-15` or `4,7`.
+pub(super) fn is_numeric(word: &str) -> bool {
+    parse_number(word).is_some() || parse_ranges(word).is_some()
+}
+
+async fn expand(
+    session: &mut Session,
+    client: &Client,
+    name: &str,
+    ranges: &[RangeInclusive<u64>],
+) -> Result<Vec<Lookup>, Error> {
+    let not_found = |reason: String| Error::NotFound {
+        message: format!("incident {name} not found: {reason}"),
+        path: "/incidents".to_owned(),
+        is_unknown_path: false,
+    };
+    let count = ranges
+        .iter()
+        .fold(0_u64, |count, range| count.saturating_add(range.end().saturating_sub(*range.start()) + 1));
+    if count > RANGE_MAX || ranges.iter().any(RangeInclusive::is_empty) {
+        return Err(not_found(format!(
+            "a range must go from low to high, and cover at most {RANGE_MAX} incidents"
+        )));
+    }
+    let numbers: Vec<u64> = ranges.iter().cloned().flatten().collect();
+    let names: Vec<String> = numbers.iter().map(|number| format!("#{number}")).collect();
+    let found = find_all(client, &names).await;
+
+    let mut lookups = Vec::new();
+    for ((number, name), result) in numbers.into_iter().zip(names).zip(found) {
+        let was_typed = ranges.iter().any(|range| number == *range.start() || number == *range.end());
+        match result {
+            // Then the argument is more likely a typo, or a dedup key that has no incident.
+            Err(Error::NotFound { .. }) if was_typed => {
+                return Err(not_found(format!("there is no incident {name}")));
+            }
+            Err(Error::NotFound { .. }) => {}
+            result => lookups.push((name, result)),
+        }
+    }
+    // During a storm, some incidents in a range will have resolved themselves, which is not an error.
+    let is_resolved = |(_, result): &Lookup| {
+        result.as_ref().is_ok_and(|incident| incident.status == IncidentStatus::Resolved)
+    };
+    let resolved = lookups.iter().filter(|lookup| is_resolved(lookup)).count();
+    if resolved > 0 && resolved < lookups.len() {
+        lookups.retain(|lookup| !is_resolved(lookup));
+        if session.out.is_text() {
+            session.out.note(&format!("skipped {} in {name}", count_of(resolved, "resolved incident")));
+        }
+    }
+    Ok(lookups)
+}
+
+/// `None` for anything but a range, or a list of numbers and ranges.
+fn parse_ranges(name: &str) -> Option<Vec<RangeInclusive<u64>>> {
+    if !name.contains(['-', ',']) {
+        return None;
+    }
+    let range = |part: &str| {
+        let (first, last) = part.split_once('-').unwrap_or((part, part));
+        Some(parse_number(first)?..=parse_number(last)?)
+    };
+    name.split(',').map(range).collect()
+}
+
+/// A leading zero suggests a date or another key, such as `2027-01`.
+fn parse_number(text: &str) -> Option<u64> {
+    let digits = text.strip_prefix('#').unwrap_or(text);
+    if digits.starts_with(['0', '+']) {
+        return None;
+    }
+    digits.parse::<u32>().ok().map(u64::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_plain_numbers_form_ranges() {
+        assert_eq!(parse_ranges("4-15"), Some(vec![4..=15]));
+        assert_eq!(parse_ranges("#4,7-9"), Some(vec![4..=4, 7..=9]));
+        for key in ["4", "2027-01", "1-2-3", "db-1", "4-", "-4", "4,", "+4-5", "1-99999999999999999999"] {
+            assert_eq!(parse_ranges(key), None, "{key}");
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! `pd show`: shows an incident with its alerts, events and timeline.
+
+mod summary;
+
+use pd_base::details::Details;
+use pd_client::{Client, Typed};
+use pd_wire::endpoints;
+use pd_wire::rest::alert::Alert;
+use pd_wire::rest::event::{StoredEvent, Which};
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::rest::summary::IncidentSummary;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::view;
+use crate::error::Exit;
+use crate::output::{TimeFormat, Tone, escape};
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd show 12
+  $ pd show 12 --all
+  $ pd show disk-db-1 -o json";
+
+/// Maximum number of log entries, and of alerts; `pd log` shows more.
+const PARTS_MAX: usize = 200;
+/// An incident has no more alerts or log entries than this.
+const ALL_PARTS_MAX: usize = 1_000;
+/// Without `--all`, more alerts than this are grouped, and a longer timeline is condensed.
+const UNGROUPED_MAX: u64 = 3;
+const ENTRIES_MAX: usize = 20;
+
+/// Show an incident with its alerts and timeline
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Incident number, ID or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+    /// Show every alert with its events, and the whole timeline
+    #[arg(short, long, visible_alias = "alerts")]
+    all: bool,
+}
+
+/// An incident with its parts.
+#[derive(Serialize)]
+struct WholeIncident {
+    #[serde(flatten)]
+    incident: Typed<Incident>,
+    alerts: Vec<Typed<Alert>>,
+    /// The newest first.
+    log_entries: Vec<Typed<LogEntry>>,
+    events: Vec<Typed<StoredEvent>>,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let name = crate::session::incident_names(vec![args.incident])?.remove(0);
+    let incident = client.find_incident(&name).await?;
+    let id = &incident.head.id;
+    let alerts = endpoints::LIST_ALERTS.call_at(id);
+    let log = endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(id);
+    let parts_max = if args.all { ALL_PARTS_MAX } else { PARTS_MAX };
+    let (alerts, log, events, summary) = tokio::try_join!(
+        client.list(&alerts, parts_max),
+        client.list(&log, parts_max),
+        fetch_events(&client, id),
+        fetch_summary(&client, id)
+    )?;
+    let whole = WholeIncident { incident, alerts: alerts.items, log_entries: log.items, events };
+    let now = session.now();
+    session.out.allow_pager();
+    session.out.object("incident", &whole, |moment| describe(&whole, &summary, args.all, moment), now)?;
+    Ok(Exit::Ok)
+}
+
+/// Empty for PagerDuty and older servers.
+async fn fetch_summary(client: &Client, incident: &str) -> Result<IncidentSummary, pd_client::Error> {
+    match client.one(&endpoints::GET_INCIDENT_SUMMARY.call_at(incident)).await {
+        Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => {
+            Ok(IncidentSummary::default())
+        }
+        answer => answer.map(Typed::into_inner),
+    }
+}
+
+/// The first and the latest raw event of each alert. Only `pd` has them; for PagerDuty the list is empty.
+async fn fetch_events(client: &Client, incident: &str) -> Result<Vec<Typed<StoredEvent>>, pd_client::Error> {
+    match client.page(&endpoints::LIST_INCIDENT_EVENTS.call_at(incident)).await {
+        Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => Ok(Vec::new()),
+        answer => answer,
+    }
+}
+
+fn describe(
+    whole: &WholeIncident,
+    summary: &IncidentSummary,
+    shows_all: bool,
+    moment: &TimeFormat,
+) -> String {
+    let bold = anstyle::Style::new().bold();
+    let incident = &whole.incident;
+    let mut text = format!("{bold}{}{bold:#}\n", view::headline(incident));
+    for line in summary::lines(incident, summary, moment) {
+        text += &format!("{line}\n");
+    }
+    text += &summary::context(summary, moment);
+
+    let is_grouped =
+        !shows_all && incident.alert_counts.all > UNGROUPED_MAX && !summary.alert_groups.is_empty();
+    if is_grouped {
+        text += &summary::alert_groups(incident, summary);
+    } else if !whole.alerts.is_empty() {
+        text += &view::section(
+            "Alerts",
+            &Vec::from_iter(whole.alerts.iter().map(|alert| alert_line(alert, moment))),
+        );
+    }
+    // Of many alerts, the first is the most likely cause.
+    let first_alert = whole.events.first().map(|event| &event.alert.id);
+    text += &events(
+        events_to_show(&whole.events).filter(|event| !is_grouped || Some(&event.alert.id) == first_alert),
+        moment,
+    );
+    text + &view::section("Timeline", &timeline(whole, shows_all, moment))
+}
+
+fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, moment: &TimeFormat) -> String {
+    let mut text = String::new();
+    let mut previous = None;
+    for event in events {
+        let which = if event.which == Which::First { "First" } else { "Latest" };
+        let heading = format!(
+            "{which} event for {}, accepted {}",
+            escape(event.alert.name()),
+            moment.phrase(&event.accepted_at)
+        );
+        let content = event.event.as_ref().map(|body| (&event.alert.id, event_lines(body)));
+        let lines = match &content {
+            None => vec!["no longer stored".to_owned()],
+            Some(_) if content == previous => vec!["same content as above".to_owned()],
+            Some((_, lines)) => lines.iter().map(|line| escape(line)).collect(),
+        };
+        text += &view::section(&heading, &lines);
+        previous = content;
+    }
+    text
+}
+
+fn timeline(whole: &WholeIncident, shows_all: bool, moment: &TimeFormat) -> Vec<String> {
+    let mut shown: Vec<&Typed<LogEntry>> = whole.log_entries.iter().collect();
+    if !shows_all && shown.len() > ENTRIES_MAX {
+        const ROUTINE: [&str; 4] = [
+            "trigger_log_entry",
+            "alert_resolve_log_entry",
+            "event_rule_action_log_entry",
+            "notify_log_entry",
+        ];
+        let oldest = shown.last().map(|entry| entry.head.id.clone());
+        shown.retain(|entry| {
+            Some(&entry.head.id) == oldest.as_ref() || !ROUTINE.contains(&entry.head.kind.as_str())
+        });
+        shown.truncate(ENTRIES_MAX);
+    }
+    let entries = shown.iter().rev().map(|entry| {
+        let is_canceled = entry.channel.notification.as_ref().is_some_and(|sent| sent.status == "cancelled");
+        (moment.clock(&entry.created_at), view::entry_text(entry, moment), is_canceled)
+    });
+    let entries: Vec<_> = entries.collect();
+    let width = entries.iter().map(|(when, ..)| when.chars().count()).max().unwrap_or(0);
+    let mut lines = Vec::new();
+    // Each page's canceled notifications have their own entry, and those often read the same.
+    for same in entries.chunk_by(|first, second| first == second && first.2) {
+        let (mut when, mut what, _) = same[0].clone();
+        if same.len() > 1 {
+            what += &format!(" ({} times)", same.len());
+        }
+        // Notes and status updates may have several lines.
+        for line in what.lines() {
+            lines.push(format!("{:<width$}  {}", std::mem::take(&mut when), escape(line)));
+        }
+    }
+    if shown.len() < whole.log_entries.len() {
+        lines.push(
+            Tone::Faint.paint(&format!(
+                "condensed; run `pd log {}` for every entry",
+                whole.incident.incident_number
+            )),
+        );
+    }
+    lines
+}
+
+/// An event's content as lines: the standard fields, then the details.
+fn event_lines(event: &Value) -> Vec<String> {
+    let field = |name: &&str| Some(format!("{name}: {}", event["payload"][*name].as_str()?.trim()));
+    let place = ["summary", "severity", "source", "component", "group", "class", "timestamp"]
+        .iter()
+        .filter_map(field);
+    let mut lines: Vec<_> = place.filter(|line| !line.ends_with(": ")).collect();
+    let details = Details::from_event(event).lines;
+    if !details.is_empty() && !lines.is_empty() {
+        lines.push(String::new());
+    }
+    lines.extend(details);
+    lines
+}
+
+fn alert_line(alert: &Alert, moment: &TimeFormat) -> String {
+    let status = alert.status.as_str();
+    let events = match alert.events {
+        events @ 2.. => {
+            let last =
+                alert.last_event_at.as_ref().map(|at| format!(", most recently {}", moment.phrase(at)));
+            format!(", {events} events{}", last.unwrap_or_default())
+        }
+        _ => String::new(),
+    };
+    format!(
+        "{} {}: {} (key {}{events})",
+        view::status_tone(status).paint(&escape(status)),
+        escape(alert.severity.as_str()),
+        escape(alert.head.name()),
+        escape(&alert.alert_key),
+    )
+}
+
+/// Skips the latest event of an alert if it is also the first.
+fn events_to_show(events: &[Typed<StoredEvent>]) -> impl Iterator<Item = &Typed<StoredEvent>> {
+    events.iter().filter(|event| {
+        event.which == Which::First
+            || !events.iter().any(|first| {
+                first.which == Which::First
+                    && first.alert.id == event.alert.id
+                    && first.accepted_at == event.accepted_at
+                    && first.event == event.event
+            })
+    })
+}

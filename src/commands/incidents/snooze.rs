@@ -1,0 +1,142 @@
+//! `pd snooze`: acknowledges incidents for a limited time.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+
+use super::bulk::{self, Bulk};
+use super::change_status::{self, BulkResult, TargetStatus};
+use super::selection;
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::output::escape;
+use crate::session::{Session, incident_names};
+use crate::time_args::{WallClock, ZoneArgs, length};
+
+const DEFAULT_DURATION: Duration = Duration::from_secs(60 * 60);
+
+const EXAMPLES: &str = "\
+Examples:
+  Overnight:
+  $ pd snooze 12 8h
+
+  Until working hours:
+  $ pd snooze 12 --until 'monday 9:00'
+
+  All unacknowledged incidents for a service:
+  $ pd snooze --service database --all --for 30m -y";
+
+/// Snooze incidents
+///
+/// Acknowledges the incidents and pages again when the snooze ends. A duration or time after the incidents works like
+/// --for or --until.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Snooze duration, from 1s to 7d [default: 1h]
+    #[arg(long = "for", value_name = "DURATION", value_parser = length)]
+    duration: Option<Duration>,
+    /// Snooze until this time, such as `tomorrow 9:00`, instead of for a duration
+    #[arg(long, value_name = "TIME", conflicts_with = "duration")]
+    until: Option<String>,
+    #[command(flatten)]
+    clock: ZoneArgs,
+    #[command(flatten)]
+    dry: DryRun,
+    #[command(flatten)]
+    bulk: Bulk,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum End {
+    After(Duration),
+    At(Timestamp),
+}
+
+pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
+    let now = session.now();
+    let clock = args.clock.clock(now)?;
+    let by_option = match &args.until {
+        Some(typed) => Some(End::At(clock.parse_start(typed)?)),
+        None => args.duration.map(End::After),
+    };
+    let by_argument = take_end(session, &clock, &mut args.bulk.incidents, by_option.is_some()).await?;
+    let (duration, until) = match by_option.or(by_argument).unwrap_or(End::After(DEFAULT_DURATION)) {
+        End::After(duration) => (duration, None),
+        End::At(until) if until > now => (until.since(now), Some(until)),
+        End::At(past) => {
+            let message = format!("{} is in the past", clock.format(past));
+            return Err(CliError::usage(message, "use a future time, such as `tomorrow 9:00`").into());
+        }
+    };
+    // Round up, as the server counts whole seconds.
+    let seconds = duration.as_millis().div_ceil(1000);
+    let goal = TargetStatus::Snoozed(u64::try_from(seconds).unwrap_or(u64::MAX), until);
+    if args.bulk.all {
+        return bulk::run(session, goal, args.bulk, BulkResult::new(args.dry.is_set())).await;
+    }
+    let names = incident_names(args.bulk.incidents)?;
+    change_status::change_by_name(session, names, goal, args.dry.is_set(), false).await
+}
+
+/// Removes a duration or time from the arguments, as in `pd snooze 12 8h`. An incident with that dedup key wins.
+async fn take_end(
+    session: &mut Session,
+    clock: &WallClock,
+    words: &mut Vec<String>,
+    has_option: bool,
+) -> anyhow::Result<Option<End>> {
+    let [first, .., last] = words.as_slice() else { return Ok(None) };
+    let (first, last) = (first.clone(), last.clone());
+    let taken = if let Ok(duration) = length(&first)
+        && is_unknown(session, &first).await?
+    {
+        words.remove(0);
+        End::After(duration)
+    } else if let Some((start, end)) = trailing_end(clock, words)
+        && is_unknown(session, &last).await?
+    {
+        words.truncate(start);
+        end
+    } else if !has_option && is_unknown(session, &last).await? {
+        // Probably a mistyped duration, so the default would be wrong for the other incidents.
+        let message =
+            format!("`{}` is neither an incident nor a duration; nothing was snoozed", escape(&last));
+        return Err(
+            CliError::usage(message, "write a duration with its unit, as in `pd snooze 12 30m`").into()
+        );
+    } else {
+        return Ok(None);
+    };
+    if has_option {
+        let message = "the end of the snooze is given twice; nothing was snoozed";
+        return Err(CliError::usage(message, "use only one of a duration, --for and --until").into());
+    }
+    Ok(Some(taken))
+}
+
+/// The longest duration or time at the end of the words, and the index of its first word.
+fn trailing_end(clock: &WallClock, words: &[String]) -> Option<(usize, End)> {
+    (1..words.len()).find_map(|start| {
+        let rest = &words[start..];
+        if rest.iter().all(|word| selection::is_numeric(word)) {
+            return None;
+        }
+        let text = rest.join(" ");
+        let text = text.strip_prefix("for ").or(text.strip_prefix("until ")).unwrap_or(&text);
+        let end = length(text).ok().map(End::After).or_else(|| clock.parse_start(text).ok().map(End::At))?;
+        Some((start, end))
+    })
+}
+
+async fn is_unknown(session: &mut Session, word: &str) -> anyhow::Result<bool> {
+    // These are checked later, together with the other incidents.
+    if word == "-" || (word.contains(['-', ',']) && selection::is_numeric(word)) {
+        return Ok(false);
+    }
+    match session.client().await?.find_incident(word.trim_start_matches("incident/")).await {
+        Ok(_) => Ok(false),
+        Err(pd_client::Error::NotFound { .. }) => Ok(true),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,273 @@
+//! `pd trigger`: triggers an incident by sending an event.
+
+use pd_client::{Client, events};
+use pd_wire::event::{Enqueue, EventResponse, Image, Link};
+use pd_wire::tolerant;
+use serde_json::Value;
+
+use crate::client::spool::{self, EventHead};
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::input::read_program_output;
+use crate::output::{escape, escape_json};
+use crate::services::event_args::{EventArgs, any_text};
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd trigger 'disk full on db-1'
+  $ pd trigger 'disk full on db-1' -s critical -k disk-db-1 -d free=0 -d mount=/var
+
+  Use the first line of standard input as the summary, and the full input as details:
+  $ ./backup.sh 2>&1 | pd trigger - --source backup
+
+  In a container with no persistent disk, retry for 10 minutes and then fail:
+  $ pd trigger 'import failed' --retry 10m --no-spool
+
+  Send to a service by name instead of using a routing key:
+  $ pd trigger 'disk full on db-1' --service database
+
+  With a runbook link and JSON details:
+  $ pd trigger 'queue too long' -d '{\"length\":1200}' --link 'https://wiki.example.com/q Runbook'";
+
+/// Maximum length of a summary from standard input, in characters: PagerDuty's limit.
+const SUMMARY_CHARS_MAX: usize = 1024;
+
+/// Trigger an incident by sending an event
+///
+/// If an open incident has the same dedup key, the event is added to it. While the server is unreachable, the event is
+/// spooled locally and retried in the background for a day, and the command exits with code 8. If the disk is not
+/// persistent, as in a container, use --retry to wait for the server instead.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// One-line summary; `-` reads standard input
+    #[arg(value_name = "SUMMARY", required = true, allow_hyphen_values = false, value_parser = any_text())]
+    summary: Vec<String>,
+    #[command(flatten)]
+    problem: EventArgs,
+    /// Link URL, optionally followed by a space and the link text (repeatable)
+    #[arg(long, value_name = "LINK")]
+    link: Vec<String>,
+    /// Image URL, optionally followed by a space and a description (repeatable)
+    #[arg(long, value_name = "IMAGE")]
+    image: Vec<String>,
+    /// Deduplication key, also used to resolve the incident [default: generated]
+    #[arg(short = 'k', long, value_name = "KEY", value_parser = dedup_key)]
+    dedup_key: Option<String>,
+    /// Service name or ID, instead of a routing key
+    #[arg(long, value_name = "SERVICE", conflicts_with = "routing_key")]
+    service: Option<String>,
+    #[command(flatten)]
+    delivery: DeliveryArgs,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+const SERVICE_NEEDS_TOKEN: &str = "looking up a service by name requires an API token";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct DeliveryArgs {
+    /// Routing key to use instead of the context's
+    #[arg(long, value_name = "KEY")]
+    pub(crate) routing_key: Option<String>,
+    /// Fail instead of spooling the event if the server is unreachable
+    #[arg(long)]
+    pub(crate) no_spool: bool,
+    /// Spool the event without starting a background process to send it [env: PD_NO_BACKGROUND]
+    #[arg(long, conflicts_with = "no_spool")]
+    pub(crate) no_background: bool,
+}
+
+impl DeliveryArgs {
+    /// `--routing-key`, or else that of the environment or the context.
+    pub(crate) fn routing_key<'a>(&'a self, client: &'a Client) -> Option<&'a str> {
+        let of_target = || client.target().routing_key.as_ref().map(|key| key.reveal());
+        self.routing_key.as_deref().or_else(of_target)
+    }
+
+    pub(crate) fn require_routing_key<'a>(&'a self, client: &'a Client) -> anyhow::Result<&'a str> {
+        self.routing_key(client).ok_or_else(|| {
+            let hint = if client.target().context.is_some() {
+                "pass --routing-key, set PD_ROUTING_KEY, or add `routing_key` to the context"
+            } else {
+                "pass --routing-key or set PD_ROUTING_KEY; --url and PD_URL do not use a context's routing key"
+            };
+            CliError::usage("no routing key is set", hint).into()
+        })
+    }
+}
+
+/// Sets the event's destination: the named service, or else the routing key.
+///
+/// A service is looked up only when the event is sent, so that an unreachable server does not stop an alarm.
+pub(crate) fn set_destination(
+    event: &mut Value,
+    service: Option<&str>,
+    delivery: &DeliveryArgs,
+    client: &Client,
+) -> anyhow::Result<()> {
+    let Some(service) = service else {
+        event["routing_key"] = delivery.require_routing_key(client)?.into();
+        return Ok(());
+    };
+    require_token(client)?;
+    event[events::SERVICE_FIELD] = service.into();
+    Ok(())
+}
+
+/// Finding a service by name needs a token.
+pub(crate) fn require_token(client: &Client) -> Result<(), CliError> {
+    let hint = "pass the service's routing key with --routing-key, or set PD_TOKEN";
+    if client.target().token.is_some() { Ok(()) } else { Err(CliError::usage(SERVICE_NEEDS_TOKEN, hint)) }
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client_for_events()?;
+    let mut event = build_event(session, &args)?;
+    set_destination(&mut event, args.service.as_deref(), &args.delivery, &client)?;
+    if let Some(service) = args.service.as_deref().filter(|_| args.dry.is_set()) {
+        events::routing_key(&client, service).await?;
+    }
+    let what = format!("trigger {}", escape(&EventHead::of(&event).payload.summary));
+    if let Some(exit) = args.dry.report(session, "event", &event, &what)? {
+        return Ok(exit);
+    }
+    let (exit, answer) = send_or_spool(session, &client, event, &args.delivery).await?;
+    let key = escape(&tolerant::read::<EventResponse>(&answer)?.dedup_key.unwrap_or_default());
+    let now = session.now();
+    if session.out.is_quiet() {
+        session.out.text(&key)?;
+    } else {
+        session.out.object("event", &answer, |_| key.clone(), now)?;
+    }
+    if exit == Exit::Ok && session.out.is_text() {
+        let hint = match &args.service {
+            _ if session.saw_buffered() => "",
+            // The event is stored, so a failed lookup is no reason to fail the command.
+            Some(service) if events::is_disabled(&client, service).await.unwrap_or(false) => {
+                ", but the service is disabled, so no incident opens; see `pd service enable`"
+            }
+            _ => "; run `pd list` to see the incident",
+        };
+        session.out.note(&format!("event accepted{hint}"));
+    }
+    Ok(exit)
+}
+
+/// Sends an event after those spooled for the same server, or spools it behind them.
+pub(crate) async fn send_or_spool(
+    session: &mut Session,
+    client: &Client,
+    event: Value,
+    delivery: &DeliveryArgs,
+) -> anyhow::Result<(Exit, Value)> {
+    let clear = session.flush(client).await;
+    let id = session.fresh_key();
+    let reason = if clear {
+        match events::enqueue(client, &id, &event).await {
+            Ok(answer) => return Ok((Exit::Ok, answer)),
+            Err(error) if error.is_unavailable() && !delivery.no_spool => escape(&error.to_string()),
+            Err(error) => {
+                if matches!(error, pd_client::Error::Auth { .. })
+                    && event.get(events::SERVICE_FIELD).is_some()
+                {
+                    session.out.warn("the event was not sent; to send it without a token, use --routing-key");
+                }
+                return Err(error.into());
+            }
+        }
+    } else {
+        if delivery.no_spool {
+            anyhow::bail!(CliError::unreachable("earlier spooled events have not been accepted yet"));
+        }
+        "earlier events have not been accepted yet".to_owned()
+    };
+    let key = EventHead::of(&event).dedup_key;
+    session.spool_event(client, event, &id).await?;
+    let later = if !delivery.no_background && spool::retry::start(session) {
+        "pd will send it as soon as the server is reachable (check with `pd spool`)"
+    } else {
+        "pd will send it when you run `pd spool flush` or any other command that reaches the server"
+    };
+    session.out.warn(&format!("{reason}\nthe event is spooled, not yet accepted; {later}"));
+    let answer =
+        EventResponse { status: "spooled".to_owned(), message: reason, dedup_key: key, errors: Vec::new() };
+    Ok((Exit::Spooled, serde_json::to_value(answer)?))
+}
+
+fn build_event(session: &mut Session, args: &Args) -> anyhow::Result<Value> {
+    let mut details = args.problem.details();
+    let mut summary = args.summary.join(" ");
+    if summary == "-" {
+        let text = read_program_output();
+        let first = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
+        summary = first.chars().take(SUMMARY_CHARS_MAX).collect();
+        if text.trim().chars().count() > summary.chars().count() {
+            details.entry("text").or_insert_with(|| text.trim_end().into());
+        }
+        if summary.is_empty() {
+            // A command without output is still a reason for the alarm.
+            summary = format!("Alert from {} (no output)", args.problem.source());
+            session.out.warn("standard input is empty; sending the alert anyway");
+        }
+    }
+    if summary.trim().is_empty() {
+        anyhow::bail!(CliError::usage("the summary is empty", "describe the problem in one line"));
+    }
+    let key = args.dedup_key.clone().unwrap_or_else(|| session.fresh_key());
+    let at = session.now().to_iso_millis();
+    let details = if details.is_empty() { None } else { Some(serde_json::value::to_raw_value(&details)?) };
+    let payload = args.problem.payload(&summary, Some(&at), details.as_deref());
+    let links = args.link.iter().map(|link| {
+        let (href, text) = url_and_text(link);
+        Link { href: Some(href.into()), text: text.map(Into::into) }
+    });
+    let images = args.image.iter().map(|image| {
+        let (src, alt) = url_and_text(image);
+        Image { src: Some(src.into()), href: None, alt: alt.map(Into::into) }
+    });
+    let event = Enqueue {
+        routing_key: None,
+        event_action: Some("trigger".into()),
+        dedup_key: Some(key.as_str().into()),
+        payload: Some(payload),
+        client: Some("pd".into()),
+        client_url: None,
+        links: Some(links.collect::<Vec<_>>()).filter(|links| !links.is_empty()),
+        images: Some(images.collect::<Vec<_>>()).filter(|images| !images.is_empty()),
+        pd_assumed: None,
+    };
+    Ok(serde_json::to_value(&event)?)
+}
+
+fn url_and_text(text: &str) -> (&str, Option<&str>) {
+    match text.trim().split_once(char::is_whitespace) {
+        Some((url, text)) => (url, Some(text.trim())),
+        None => (text.trim(), None),
+    }
+}
+
+/// The Events API allows at most 255 characters.
+pub(crate) fn dedup_key(text: &str) -> Result<String, String> {
+    match text.chars().count() {
+        1..=255 => Ok(text.to_owned()),
+        _ => Err("expected 1 to 255 characters".to_owned()),
+    }
+}
+
+pub(crate) fn json_line(value: &Value) -> String {
+    escape_json(&value.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn links_have_a_text_or_none() {
+        assert_eq!(url_and_text("https://x Run  book "), ("https://x", Some("Run  book")));
+        assert_eq!(url_and_text("https://x"), ("https://x", None));
+    }
+}

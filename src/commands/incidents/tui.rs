@@ -1,0 +1,159 @@
+//! `pd` and `pd tui`: open the terminal UI.
+
+use std::io::IsTerminal as _;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use pd_client::{Client, Timeouts};
+use pd_tui::ExitReason;
+use pd_tui::config::File;
+use pd_tui::model::Settings;
+use pd_tui::theme::{Theme, ThemeName};
+use ratatui::style::Color;
+
+use crate::error::{CliError, Exit};
+use crate::output::ColorMode;
+use crate::session::{Session, env};
+
+/// Timeout of the response to the stream's first request.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+const EXAMPLES: &str = "\
+Running `pd` with no arguments also opens the TUI, if you are in a terminal and a server is configured.
+
+Examples:
+  $ pd tui
+
+  Read-only mode:
+  $ pd tui --read-only
+
+  Light theme with mouse support:
+  $ pd tui --theme light --mouse
+
+Press ? for key bindings. Save these options under `[tui]` in the contexts file, and remap keys under `[tui.keys]`:
+  [tui]
+  theme = \"light\"
+  [tui.keys]
+  acknowledge = [\"a\", \"f2\"]
+
+";
+
+/// Open the terminal UI
+///
+/// Shows a live view of incidents and their timelines, who is on call, services, notifications, event rate, nodes and
+/// stores. While the server is unreachable, the last known data is dimmed and actions are queued.
+#[derive(Debug, Default, clap::Args)]
+#[command(after_long_help = help())]
+pub struct Args {
+    /// Open in read-only mode
+    #[arg(long)]
+    read_only: bool,
+    /// Theme: default, light, colour-blind or mono
+    #[arg(long, value_name = "THEME", hide_possible_values = true)]
+    theme: Option<ThemeName>,
+    /// Enable mouse support (hold Shift to select text)
+    #[arg(long)]
+    mouse: bool,
+    /// Use plain letters instead of icons
+    #[arg(long)]
+    no_icons: bool,
+    /// Scenario file for `pd demo`
+    #[arg(long, value_name = "FILE", hide = true)]
+    story: Option<PathBuf>,
+}
+
+fn help() -> String {
+    format!("{EXAMPLES}Keys:\n{}", pd_tui::keys::manual())
+}
+
+/// Whether `pd` alone opens the terminal UI: on a terminal, and with a configured server.
+pub fn opens_by_default(session: &Session) -> bool {
+    let sits = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
+    sits && session.has_target()
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if !std::io::stdin().is_terminal() || !std::io::stdout().is_terminal() {
+        let hint = "run `pd list` to print open incidents";
+        anyhow::bail!(CliError::usage("the TUI requires an interactive terminal", hint));
+    }
+    let (mut client, mut settings) = prepare(session, &args, None)?;
+    loop {
+        let name = match pd_tui::run(client.clone(), session.ids().clone(), settings.clone()).await? {
+            ExitReason::Quit => return Ok(Exit::Ok),
+            ExitReason::Signal => return Ok(Exit::Interrupted),
+            ExitReason::SwitchContext(name) => name,
+        };
+        // The terminal is restored, so the token command of the other context may prompt for a password.
+        match prepare(session, &args, Some(&name)) {
+            Ok(other) => (client, settings) = other,
+            Err(error) => settings.startup_error = Some(error.to_string()),
+        }
+    }
+}
+
+/// The client and the settings; with `name`, those of that context, without a token given for another one.
+fn prepare(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Result<(Client, Settings)> {
+    let settings = settings(session, args, name)?;
+    let target = match name {
+        Some(name) => session.contexts()?.get(name)?.resolve()?,
+        None => session.target()?,
+    };
+    // The terminal UI reconnects forever and shows a banner, so a client makes one attempt at a time.
+    let patience = Timeouts { attempt: CONNECT_TIMEOUT, total: Duration::ZERO };
+    Ok((session.client_with(target, patience)?, settings))
+}
+
+/// Options override the contexts file, which overrides the defaults.
+fn settings(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Result<Settings> {
+    let file = File::load(&session.contexts_file()?)?;
+    let (server, read_only, accent) = server_info(session, name)?;
+    let plain = session.global.color == ColorMode::Never
+        || session.global.color == ColorMode::Auto
+            && (env("NO_COLOR").is_some() || env("PD_NO_COLOR").is_some());
+    let theme = match (args.theme, plain) {
+        (Some(name), _) => name,
+        (None, true) => ThemeName::Mono,
+        (None, false) => file.theme.unwrap_or_default(),
+    };
+    // Sixteen digits; the action's number is the other half of an idempotency key.
+    let seed: String = session.fresh_key().chars().rev().take(16).collect();
+    let links = !plain && supports_hyperlinks::on(supports_hyperlinks::Stream::Stdout);
+    let contexts = session.contexts()?.all().map(|context| context.name.clone()).collect();
+    let dumb = env("TERM").is_some_and(|term| term == "linux");
+    Ok(Settings {
+        server,
+        contexts,
+        links,
+        startup_error: None,
+        story: args.story.clone(),
+        theme: Theme::of(theme).with_accent(accent),
+        accent,
+        icons: !args.no_icons && file.icons.unwrap_or(!dumb),
+        mouse: args.mouse || file.mouse.unwrap_or(false),
+        read_only: args.read_only || read_only,
+        keymap: file.keymap,
+        zone: jiff::tz::TimeZone::system(),
+        key_prefix: seed,
+    })
+}
+
+/// The server's display name, whether it is read-only, and its accent colour.
+fn server_info(session: &mut Session, name: Option<&str>) -> anyhow::Result<(String, bool, Option<Color>)> {
+    let (context, urls) = match name {
+        Some(name) => (Some(name.to_owned()), Vec::new()),
+        None => session.explicit_target()?,
+    };
+    if !urls.is_empty() {
+        let host = urls[0].host_str().unwrap_or_default();
+        let port = urls[0].port().map(|port| format!(":{port}")).unwrap_or_default();
+        return Ok((format!("{host}{port}"), false, None));
+    }
+    let contexts = session.contexts()?;
+    let Some(name) = context.as_deref().or(contexts.current()) else {
+        return Ok((String::new(), false, None));
+    };
+    let context = contexts.get(name)?;
+    let accent = context.accent.as_deref().and_then(|text| pd_tui::theme::accent(text).ok());
+    Ok((name.to_owned(), context.read_only, accent))
+}

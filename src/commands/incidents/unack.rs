@@ -1,0 +1,30 @@
+//! `pd unack`: cancels an acknowledgement or a snooze.
+
+use super::change_status::{self, IncidentArgs, TargetStatus};
+use crate::error::Exit;
+use crate::session::{Session, incident_names};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd unack 12";
+
+/// Unacknowledge incidents or cancel a snooze
+///
+/// The responsible users are paged again.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    #[command(flatten)]
+    of: IncidentArgs,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    change_status::change_by_name(
+        session,
+        incident_names(args.of.incidents)?,
+        TargetStatus::Triggered,
+        args.of.dry.is_set(),
+        false,
+    )
+    .await
+}

@@ -1,0 +1,93 @@
+//! `pd undo`: undoes the user's last action.
+
+use pd_wire::endpoints;
+use pd_wire::rest::undo::{LastAction, ScheduleOverride, Undo, action_noun};
+
+use crate::error::Exit;
+use crate::output::{TimeFormat, escape};
+use crate::session::Session;
+use crate::time_args;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd undo
+
+  Show what would be undone:
+  $ pd undo --show";
+
+/// Undo your last action
+///
+/// Reverts an acknowledgment, assignment, escalation, snooze, merge, override or swap made in the last 10 minutes,
+/// unless another user has since acted on the incident. Escalation resumes where it left off. An override you created
+/// is deleted, and one you deleted is restored, effective now. Notifications already sent cannot be recalled. Only
+/// users whose shifts change are notified.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Show your last action and how much time is left to undo it
+    #[arg(long, visible_alias = "dry-run")]
+    show: bool,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let now = session.now();
+    if args.show {
+        let last = client.one(&endpoints::GET_LAST_ACTION.call()).await?;
+        session.out.object("last_action", &last, |moment| describe_last(&last, moment), now)?;
+        return Ok(Exit::Ok);
+    }
+    let undone = client.submit(endpoints::UNDO.call()).await?;
+    session.out.object("undo", &undone, |_| describe(&undone), now)?;
+    Ok(if undone.left.is_empty() { Exit::Ok } else { Exit::PartlyDone })
+}
+
+fn describe_last(last: &LastAction, moment: &TimeFormat) -> String {
+    let until = match &last.undoable_until {
+        Some(until) => format!("can be undone {}", moment.until(until)),
+        None => "cannot be undone".to_owned(),
+    };
+    let did = match last.action.as_str() {
+        "acknowledge" => "acknowledged",
+        "assign" => "assigned",
+        "escalate" => "escalated",
+        "snooze" => "snoozed",
+        "merge" => "merged",
+        "open" => "opened",
+        "unacknowledge" => "unacknowledged",
+        "resolve" => "resolved",
+        "create_override" => "created an override for",
+        "delete_override" => "deleted the override for",
+        "swap" => "swapped shifts, putting",
+        "change_shifts" => "changed shifts",
+        _ => "made a change",
+    };
+    let mut objects: Vec<_> = last.incidents.iter().map(|incident| escape(incident.name())).collect();
+    objects.extend(last.cover.as_ref().map(describe_override));
+    let action = format!("{did} {}", objects.join(", "));
+    format!("you {} ({}); this {until}", action.trim_end(), moment.phrase(&last.at))
+}
+
+/// `Ann in primary from … to …`
+fn describe_override(ScheduleOverride { entry, schedule }: &ScheduleOverride) -> String {
+    let (start, end) = (time_args::zoned_time(&entry.start), time_args::zoned_time(&entry.end));
+    format!("{} in {} from {start} to {end}", escape(entry.user.name()), escape(schedule.name()))
+}
+
+fn describe(undone: &Undo) -> String {
+    let mut told = String::new();
+    if let Some(cover) = undone.cover.as_ref().filter(|_| undone.action == "swap") {
+        told += &format!("undid the swap in {}\n", escape(cover.schedule.name()));
+    } else if let Some(cover) = &undone.cover {
+        let did = if undone.action == "create_override" { "deleted" } else { "restored" };
+        told += &format!("{did} the override: {}\n", describe_override(cover));
+    }
+    for incident in &undone.incidents {
+        told +=
+            &format!("undid the {} of {}\n", escape(&action_noun(&undone.action)), escape(incident.name()));
+    }
+    for left in &undone.left {
+        told += &format!("left {} unchanged: {}\n", escape(left.incident.name()), escape(&left.reason));
+    }
+    told
+}

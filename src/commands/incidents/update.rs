@@ -1,0 +1,164 @@
+//! `pd update` and `pd subscribe`: status updates for the subscribers of an incident.
+
+use pd_base::kind::Kind;
+use pd_client::Request;
+use pd_wire::endpoints;
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::status_update::{StatusUpdateCreate, Subscriber, Subscribers};
+use serde::de::IgnoredAny;
+
+use super::{notified, subscriptions, view};
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::output::escape;
+use crate::session::{Session, find_incident};
+use crate::{arguments, lookup};
+
+const UPDATE: &str = "\
+Examples:
+  $ pd update 12 'orders are slow; we have found the cause' --subject Shop
+  $ pd update 12 -";
+
+/// Send a status update to subscribers and team channels
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = UPDATE)]
+pub struct Update {
+    /// Incident number, ID or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+    /// Update text; `-` reads standard input
+    #[arg(value_name = "TEXT", required = true)]
+    text: Vec<String>,
+    /// Subject line
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    subject: String,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub async fn update(session: &mut Session, args: Update) -> anyhow::Result<Exit> {
+    let message = arguments::text(&args.text)?;
+    let message = message.trim();
+    if message.is_empty() {
+        anyhow::bail!(CliError::usage("the status update is empty", "enter the text of the update"));
+    }
+    let client = session.client().await?;
+    let incident = find_incident(&client, args.incident).await?;
+    let body = StatusUpdateCreate { message: message.to_owned(), subject: Some(args.subject) };
+    view::warn_if_merged(session, &incident);
+    let mut what = format!("post a status update on {}", view::headline(&incident));
+    if args.dry.is_set()
+        && let Some(summary) = notified::summary(&client, &incident).await
+    {
+        let audience = escape(&summary.audience.describe(notified::NAMES_MAX));
+        what += &format!("\nand notify {}", if audience.is_empty() { "nobody" } else { &audience });
+    }
+    if let Some(exit) = args.dry.report(session, "status_update", &body, &what)? {
+        return Ok(exit);
+    }
+    let update = client.submit(endpoints::CREATE_STATUS_UPDATE.send_to(&incident.head.id, body)).await?;
+    let now = session.now();
+    let mut result = format!("posted a status update on {}", view::headline(&incident));
+    if let Some(recipients) = update.recipients.as_ref().filter(|recipients| !recipients.is_empty()) {
+        result += &format!("\nnotifying {}", escape(&recipients.describe(notified::NAMES_MAX)));
+    }
+    session.out.object("status_update", &update, |_| result, now)?;
+    if let Some(recipients) = &update.recipients {
+        view::warn_unreachable(session, recipients);
+        if recipients.is_empty() {
+            let number = incident.incident_number;
+            session.out.warn(&format!(
+                "nobody was notified; add subscribers with `pd subscribe {number} --user USER`"
+            ));
+        }
+    }
+    Ok(Exit::Ok)
+}
+
+const SUBSCRIBE: &str = "\
+Examples:
+  $ pd subscribe 12 --user boss@example.org
+  $ pd subscribe 12 --user boss@example.org --remove
+
+  Subscribe to all future incidents for a service or team:
+  $ pd subscribe --service shop --user support@example.org
+
+  Get the weekly report by email, and list your subscriptions:
+  $ pd subscribe --report --team platform
+  $ pd subscribe --list";
+
+/// Subscribe to status updates or the weekly report
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = SUBSCRIBE)]
+pub struct Subscribe {
+    /// Incident number, ID or dedup key
+    #[arg(value_name = "INCIDENT", required_unless_present = "Standing", conflicts_with = "Standing")]
+    incident: Option<String>,
+    #[command(flatten)]
+    standing: subscriptions::Standing,
+    /// User to subscribe: name, email, ID or `me` (repeatable)
+    #[arg(long, value_name = "USER", default_value = "me")]
+    user: Vec<String>,
+    /// Unsubscribe instead
+    #[arg(long)]
+    remove: bool,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let users = lookup::references(&client, Kind::User, &args.user).await?;
+    let ids: Vec<_> = users.iter().map(|user| user.id.clone()).collect();
+    let Some(incident) = args.incident else {
+        return args.standing.run(session, &client, &ids, args.remove, args.dry).await;
+    };
+    let incident = find_incident(&client, incident).await?;
+    let subscriber = |id| Subscriber { subscriber_id: id, subscriber_type: "user".to_owned(), summary: None };
+    let (name, verb, to) = if args.remove {
+        ("deleted_count", "unsubscribe", "from")
+    } else {
+        ("subscriptions", "subscribe", "to")
+    };
+    let headline = view::headline(&incident);
+
+    let body = Subscribers { subscribers: ids.into_iter().map(subscriber).collect() };
+    let what = format!("{verb} {} {to} {headline}", notified::names(&users));
+    if let Some(exit) = args.dry.report(session, "subscription", &body, &what)? {
+        return Ok(exit);
+    }
+    let request = if args.remove {
+        Request::from(&endpoints::REMOVE_SUBSCRIBERS.send_to(&incident.head.id, body))
+    } else {
+        Request::from(&endpoints::ADD_SUBSCRIBERS.send_to(&incident.head.id, body))
+    };
+    let request = request.with_key(client.fresh_key());
+    let before = notified::subscribers(&client, &incident).await;
+    let response = client.one_at::<IgnoredAny>(&request, name).await?;
+
+    let is_changed = |user: &&Reference| {
+        before
+            .as_ref()
+            .is_none_or(|before| before.iter().any(|known| known.subscriber_id == user.id) == args.remove)
+    };
+    let (changed, unchanged): (Vec<_>, Vec<_>) = users.iter().partition(is_changed);
+    let mut lines = Vec::new();
+    if !changed.is_empty() {
+        lines.push(format!("{verb}d {} {to} {headline}", notified::names(changed)));
+    }
+    if !unchanged.is_empty() {
+        let state = if args.remove { "not" } else { "already" };
+        lines.push(format!(
+            "{}: {state} subscribed to {headline}; nothing changed",
+            notified::names(unchanged)
+        ));
+    }
+    session.out.object("subscription", &response, |_| lines.join("\n"), session.now())?;
+    if !args.remove
+        && let Some(summary) = notified::summary(&client, &incident).await
+    {
+        let named = summary.audience.only(|id| users.iter().any(|user| user.id == id));
+        view::warn_unreachable(session, &named);
+    }
+    Ok(Exit::Ok)
+}

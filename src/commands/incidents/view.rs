@@ -1,0 +1,187 @@
+//! Formats incidents for people. A missing field is shown as empty.
+
+use pd_client::{Typed, times};
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::status_update::Recipients;
+
+use crate::output::{Cell, Column, Fit, TimeFormat, Tone, column, escape, shrinking, wide, yielding};
+use crate::session::Session;
+use crate::time_args;
+
+/// Scripts rely on the positions of these columns, so new ones go at the end.
+pub(crate) const INCIDENT_COLUMNS: [Column<Incident>; 13] = [
+    column("NUMBER", |incident, _| Cell::new(number(incident))),
+    column("STATUS", status_cell),
+    column("URGENCY", |incident, _| Cell::new(incident.urgency.as_str())),
+    yielding("SERVICE", |incident, _| Cell::new(incident.service.name())),
+    shrinking("TITLE", title_cell),
+    column("CREATED", |incident, at| Cell::new(at.show(&incident.created_at))),
+    yielding("ASSIGNED", |incident, _| Cell::new(assignees(incident))),
+    wide("ID", |incident, _| Cell::new(&incident.head.id)),
+    wide("ALERTS", |incident, _| Cell::new(incident.alert_counts.all.to_string())),
+    wide("CHANGED", |incident, at| Cell::new(at.show(&incident.last_status_change_at))),
+    Column { fit: Fit::Shrinks, ..wide("KEY", |incident, _| Cell::optional(&incident.incident_key)) },
+    column("PRIORITY", |incident, _| {
+        Cell::new(incident.priority.as_ref().map_or("", |priority| &priority.name))
+    }),
+    wide("LEAD", |incident, _| Cell::new(incident.lead.as_ref().map_or("", Reference::name))),
+];
+
+/// The columns of a list. On a terminal, the priority follows the number.
+pub(crate) fn list_columns(moment: &TimeFormat) -> Vec<Column<Incident>> {
+    let mut columns = Vec::from(INCIDENT_COLUMNS);
+    if moment.relative {
+        columns.sort_by_key(|column| !matches!(column.title, "NUMBER" | "PRIORITY"));
+    }
+    columns
+}
+
+pub(crate) const TIMELINE_COLUMNS: [Column<LogEntry>; 4] = [
+    column("WHEN", |entry, at| Cell::new(at.clock(&entry.created_at))),
+    Column { fit: Fit::Wraps, ..column("WHAT", |entry, at| Cell::new(entry_text(entry, at))) },
+    wide("WHO", |entry, _| Cell::new(entry.agent.name())),
+    wide("ID", |entry, _| Cell::new(&entry.head.id)),
+];
+
+/// `#12 disk full`.
+pub(crate) fn headline(incident: &Incident) -> String {
+    format!("{} {}", number(incident), escape(&incident.title))
+}
+
+/// The incident that this one continues in.
+pub(crate) fn merged_into(incident: &Incident) -> Option<String> {
+    let into = incident.resolve_reason.as_ref()?.incident.as_ref()?;
+    Some(escape(into.summary.as_ref()?))
+}
+
+/// Why a resolved incident cannot be changed.
+pub(crate) fn already_resolved(incident: &Incident) -> String {
+    match merged_into(incident) {
+        Some(into) => format!("incident {} was merged into {into}", number(incident)),
+        None => format!("incident {} is already resolved", number(incident)),
+    }
+}
+
+/// For text that is added to an incident which nobody looks at anymore.
+pub(crate) fn warn_if_merged(session: &mut Session, incident: &Incident) {
+    if merged_into(incident).is_some() {
+        session.out.warn(&format!("{}, which will not show this", already_resolved(incident)));
+    }
+}
+
+/// The lead's name, with a remark if they have not answered yet.
+pub(crate) fn lead(incident: &Incident) -> Option<String> {
+    let name = escape(incident.lead.as_ref()?.name());
+    Some(if is_lead_pending(incident) { format!("{name} (has not accepted yet)") } else { name })
+}
+
+pub(crate) fn is_lead_pending(incident: &Incident) -> bool {
+    let mut pending = incident.incidents_responders.iter().filter(|responder| responder.state == "pending");
+    incident.lead.as_ref().is_some_and(|lead| pending.any(|responder| responder.user.id == lead.id))
+}
+
+/// `#12, #13`.
+pub(crate) fn numbers(incidents: &[Typed<Incident>]) -> String {
+    incidents.iter().map(|incident| number(incident)).collect::<Vec<_>>().join(", ")
+}
+
+/// The text of a log entry, with its note and the number of repeats.
+pub(crate) fn entry_text(entry: &LogEntry, moment: &TimeFormat) -> String {
+    let kind = || entry.head.kind.trim_end_matches("_log_entry").replace('_', " ");
+    let mut words = match entry.head.name() {
+        "" => kind(),
+        summary if moment.local => {
+            times::format_mentioned(summary, &entry.mentioned_times, time_args::sentence_time)
+        }
+        summary => summary.to_owned(),
+    };
+    if let Some(note) = entry.note.as_deref().filter(|note| !words.contains(*note)) {
+        words = format!("{words}: {note}");
+    }
+    if let Some(repeats) = &entry.repeats {
+        let latest = moment.phrase(&repeats.last_at);
+        words = match repeats.count {
+            1 => format!("{words} ({latest})"),
+            count => format!("{words} ({count} times, most recently {latest})"),
+        };
+    }
+    words
+}
+
+/// A hold or a snooze says more than the status itself.
+pub(crate) fn status_text(incident: &Incident, moment: &TimeFormat) -> String {
+    match (&incident.hold, &incident.snoozed_until) {
+        (Some(hold), _) => hold.kind.clone(),
+        (None, Some(until)) if moment.local => format!("snoozed until {}", moment.short_clock(until)),
+        // Scripts read the status from piped output, and get the flag from JSON.
+        (None, _) if incident.unreached && moment.local => "triggered, unreached".to_owned(),
+        (None, _) => incident.status.as_str().to_owned(),
+    }
+}
+
+fn status_cell(incident: &Incident, moment: &TimeFormat) -> Cell {
+    let tone = if incident.hold.is_some() { Tone::Faint } else { status_tone(incident.status.as_str()) };
+    Cell::new(status_text(incident, moment)).tone(tone)
+}
+
+/// The title is only that of the first alert, so people are told how many there are.
+fn title_cell(incident: &Incident, moment: &TimeFormat) -> Cell {
+    match incident.alert_counts.all {
+        count @ 2.. if moment.local => Cell::new(format!("[{count} alerts] {}", incident.title)),
+        _ => Cell::new(&incident.title),
+    }
+}
+
+/// A bold heading after an empty line, and indented lines, which must be escaped already.
+pub(crate) fn section(heading: &str, lines: &[String]) -> String {
+    let bold = anstyle::Style::new().bold();
+    let body: String = lines.iter().map(|line| format!("  {line}").trim_end().to_owned() + "\n").collect();
+    format!("\n{bold}{heading}{bold:#}\n{body}")
+}
+
+pub(crate) fn warn_unreachable(session: &mut Session, recipients: &Recipients) {
+    if !recipients.unreachable_users.is_empty() {
+        let names = escape(&names(&recipients.unreachable_users));
+        session.out.warn(&format!("cannot notify {names}: no contact method that this server can send to"));
+    }
+}
+
+pub(crate) fn status_tone(status: &str) -> Tone {
+    match status {
+        "triggered" => Tone::Bad,
+        "acknowledged" => Tone::Warning,
+        "resolved" => Tone::Good,
+        _ => Tone::Plain,
+    }
+}
+
+pub(crate) fn assignees(incident: &Incident) -> String {
+    names(incident.assignments.iter().map(|assignment| &*assignment.assignee))
+}
+
+/// The name of who changed the status last.
+pub(crate) fn changed_by(incident: &Incident) -> Option<&str> {
+    incident.last_status_change_by.as_ref()?.summary.as_deref()
+}
+
+/// `ann, bob`
+pub(crate) fn names<'a>(references: impl IntoIterator<Item = &'a Reference>) -> String {
+    references.into_iter().map(Reference::name).collect::<Vec<_>>().join(", ")
+}
+
+/// `teams a, b`; empty without names.
+pub(crate) fn labelled<'a>(label: &str, references: impl IntoIterator<Item = &'a Reference>) -> String {
+    let names = names(references);
+    if names.is_empty() { names } else { format!("{label} {}", escape(&names)) }
+}
+
+/// `#12`; empty if the answer has no number.
+pub(crate) fn number(incident: &Incident) -> String {
+    if incident.incident_number == 0 { String::new() } else { format!("#{}", incident.incident_number) }
+}
+
+pub(crate) fn time_cell(time: &Option<String>, moment: &TimeFormat) -> Cell {
+    time.as_ref().map(|iso| Cell::new(moment.show(iso))).unwrap_or_default()
+}

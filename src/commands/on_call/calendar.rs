@@ -1,0 +1,342 @@
+//! `pd calendar`: manages calendars of holidays and leave, which take users off call.
+
+mod options;
+mod preview;
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use pd_base::encoding;
+use pd_base::kind::Kind;
+use pd_base::text::count_of;
+use pd_base::time::Timestamp;
+use pd_client::names::shorten;
+use pd_client::{Client, Timeouts};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::feed::{Calendar, CalendarUpdate};
+
+use self::options::FeedOptions;
+use super::effect::Consent;
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::incidents::view::names;
+use crate::object::{Name, NamePart, Object, Removal, takes};
+use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+use crate::{lookup, time_args};
+
+/// Maximum size of a file in bytes: with what JSON adds, the server's limit.
+const BYTES_MAX: u64 = 15 << 20;
+const IMPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
+
+/// Manage holiday and time-off calendars
+///
+/// Users are off call during the events in their calendars.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// How many times are shown in which all users of a layer are absent.
+const ABSENT_SHOWN: usize = 10;
+/// How many ignored events and unmatched names an import lists.
+const IGNORED_SHOWN: usize = 20;
+
+const IMPORT_EXAMPLES: &str = "\
+Examples:
+  Import Ann's time off:
+  $ pd calendar import leave.ics --name 'ann time off' --user ann
+
+  Subscribe several users to a public holiday calendar, refreshed every hour:
+  $ pd calendar import https://example.org/holidays.ics --name holidays --user ann --user bob
+
+  Subscribe everyone to the company's leave feed:
+  $ pd calendar import https://hr.example.org/leave.ics --name leave --all-users";
+
+/// Import an iCalendar file or subscribe to a calendar URL
+///
+/// Replaces any calendar with the same name, keeping its filter. Only events that look like time off count, and an event
+/// that names someone applies only to that user. Use `pd calendar preview` to see the decision for each event. All-day
+/// events use each user's time zone. Recurring events are expanded two years ahead.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = IMPORT_EXAMPLES)]
+struct Import {
+    /// iCalendar file or URL; `-` reads standard input
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// Name of the calendar
+    #[arg(long, value_name = "NAME")]
+    name: String,
+    /// User the calendar applies to: name, email, ID or `me` (repeatable)
+    #[arg(long, value_name = "USER", required_unless_present = "all_users")]
+    user: Vec<String>,
+    /// Time zone for all-day events [default: each user's time zone]
+    #[arg(long, value_name = "ZONE")]
+    zone: Option<String>,
+    #[command(flatten)]
+    options: FeedOptions,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Import(Import),
+    Preview(preview::Args),
+    /// List calendars
+    #[command(after_long_help = "Examples:\n  $ pd calendar list")]
+    List,
+    /// Show a calendar
+    #[command(after_long_help = "Examples:\n  $ pd calendar show holidays")]
+    #[command(mut_arg("name", takes(Kind::Calendar)))]
+    Show(Name),
+    /// Change a calendar's name, users or filter
+    #[command(
+        after_long_help = "Examples:\n  $ pd calendar set holidays --user ann,bob,hana\n  $ pd calendar set leave --exclude training --alias 'Annie Lee=ann'"
+    )]
+    Set {
+        /// Name or ID
+        #[arg(value_name = "CALENDAR")]
+        calendar: String,
+        /// New name
+        #[arg(long, value_name = "NEW")]
+        name: Option<String>,
+        /// Replace the calendar's users (comma-separated)
+        #[arg(long, value_name = "USER", value_delimiter = ',')]
+        user: Vec<String>,
+        #[command(flatten)]
+        options: FeedOptions,
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Delete a calendar and its time off
+    #[command(after_long_help = "Examples:\n  $ pd calendar delete holidays\n  $ pd calendar delete P1A2B3C")]
+    #[command(mut_arg("name", takes(Kind::Calendar)))]
+    Delete(Removal),
+}
+
+const COLUMNS: [Column<Calendar>; 8] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    shrinking("USERS", |it, _| Cell::new(user_names(it))),
+    column("EVENTS", |it, _| Cell::new(event_count(it).to_string())),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("HOST", |it, _| Cell::optional(&it.host)),
+    wide("PROBLEM", |it, _| Cell::optional(&it.problem).tone(Tone::Bad)),
+    wide("FILTER", |calendar, _| Cell::optional(&describe_filter(calendar))),
+    wide("USER-AGENT", |calendar, _| Cell::optional(&calendar.user_agent)),
+];
+
+const CALENDARS: Object<Calendar> = Object::new(Kind::Calendar, &COLUMNS);
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Import(args) => import(session, args).await,
+        Command::Preview(args) => preview::run(session, args).await,
+        Command::Set { calendar, name, user, options, consent } => {
+            let client = patient(&session.client().await?);
+            let found = lookup::find_as::<Calendar>(&client, Kind::Calendar, &calendar).await?;
+            let update = CalendarUpdate { name, ..options.request(&client, &user).await? };
+            let request = endpoints::UPDATE_CALENDAR_SETTINGS.send_to(&found.head.id, One(update));
+            consent
+                .submit(session, &client, request, &format!("update calendar {}", escape(&found.name)))
+                .await
+        }
+        Command::Show(args) => CALENDARS.show_columns(session, &args).await,
+        Command::List => CALENDARS.list(session, NamePart::default()).await,
+        Command::Delete(args) => {
+            let what = |it: &Calendar| format!("delete the calendar {}", escape(&it.name));
+            match CALENDARS.remove(session, &args, what).await? {
+                Some(gone) => CALENDARS
+                    .print(session, &gone, |_| format!("deleted the calendar {}", escape(&gone.name))),
+                None => Ok(Exit::Ok),
+            }
+        }
+    }
+}
+
+async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
+    let source = with_source(CalendarUpdate::default(), &args.file)?;
+    let client = session.client().await?;
+    let calendar = CalendarUpdate {
+        name: Some(args.name.clone()),
+        ical: source.ical,
+        url: source.url,
+        time_zone: args.zone,
+        ..args.options.request(&client, &args.user).await?
+    };
+    let namesakes = with_name(&client, &args.name).await?;
+    let known = namesakes.first();
+    warn_about_dropped_users(session, &namesakes, &calendar);
+    if args.dry.is_set() {
+        let events = preview::rehearse_import(session, &client, known, &calendar).await?;
+        let verb = if known.is_some() { "replace" } else { "create" };
+        let what = format!("{verb} the calendar {} with {}", escape(&args.name), count_of(events, "event"));
+        return Ok(args.dry.report(session, "calendar", &calendar, &what)?.unwrap_or(Exit::Ok));
+    }
+    let call = match known {
+        Some(known) => endpoints::UPDATE_CALENDAR.send_to(&known.head.id, One(calendar)),
+        None => endpoints::CREATE_CALENDAR.send(One(calendar)),
+    };
+    let made = patient(&client).submit(call).await?;
+    if namesakes.len() > 1 {
+        delete_replaced(session, &client, &made).await?;
+    }
+    let now = session.now();
+    CALENDARS.print(session, &made, |_| describe_import(&made, now))
+}
+
+/// There are several if an import had users in different time zones.
+async fn with_name(client: &Client, name: &str) -> anyhow::Result<Vec<Calendar>> {
+    let all = client.all(&endpoints::LIST_CALENDARS.call()).await?;
+    Ok(all
+        .iter()
+        .filter(|calendar| calendar.name == name)
+        .map(|calendar| Calendar::clone(calendar))
+        .collect())
+}
+
+/// A common name, such as `vacation`, may already be someone else's calendar.
+fn warn_about_dropped_users(session: &mut Session, namesakes: &[Calendar], request: &CalendarUpdate) {
+    let Some(kept) = &request.users else { return };
+    let users = namesakes.iter().flat_map(|calendar| &calendar.users);
+    let dropped: Vec<_> = users.filter(|user| kept.iter().all(|kept| kept.id != user.id)).cloned().collect();
+    if !dropped.is_empty() {
+        session.out.note(&format!(
+            "{}: replacing the calendar with this name removes its time off for {}; to keep it, use another --name",
+            Tone::Warning.paint("warning"),
+            escape(&names(&dropped))
+        ));
+    }
+}
+
+/// Deletes what an earlier import with the same name created for users that this import does not have.
+async fn delete_replaced(session: &mut Session, client: &Client, made: &Calendar) -> anyhow::Result<()> {
+    let others = made.import.iter().flat_map(|import| &import.others);
+    let current: Vec<&str> = others.chain([made]).map(|calendar| calendar.head.id.as_str()).collect();
+    for old in with_name(client, &made.name).await? {
+        if current.contains(&old.head.id.as_str()) {
+            continue;
+        }
+        let what = format!("the earlier calendar {} for {}", escape(&old.name), escape(&user_names(&old)));
+        let request = endpoints::DELETE_CALENDAR.call_at(&old.head.id);
+        client
+            .execute(request)
+            .await
+            .with_context(|| format!("imported the file, but cannot delete {what}"))?;
+        session.out.note(&format!("deleted {what}"));
+    }
+    Ok(())
+}
+
+/// The server may take its time for a download.
+fn patient(client: &Client) -> Client {
+    client.clone().with_timeouts(Timeouts { attempt: IMPORT_TIMEOUT, ..client.patience() })
+}
+
+/// Adds a URL, or the contents of a file, to a request.
+fn with_source(request: CalendarUpdate, source: &Path) -> anyhow::Result<CalendarUpdate> {
+    let url = source.to_str().filter(|text| text.contains("://")).map(str::to_owned);
+    let ical = url.is_none().then(|| content(source)).transpose()?;
+    Ok(CalendarUpdate { ical, url, ..request })
+}
+
+fn user_names(calendar: &Calendar) -> String {
+    if calendar.all_users { "all users".to_owned() } else { names(&calendar.users) }
+}
+
+fn event_count(calendar: &Calendar) -> usize {
+    calendar.absences.len() + calendar.user_absences.iter().map(|entry| entry.absences.len()).sum::<usize>()
+}
+
+/// The filter as the options that would set it.
+fn describe_filter(calendar: &Calendar) -> Option<String> {
+    let filter = calendar.filter.as_ref()?;
+    let mut options = Vec::new();
+    for (option, mode) in [("events", &filter.events), ("people", &filter.people)] {
+        options.extend(mode.iter().map(|mode| format!("--{option} {mode}")));
+    }
+    for (option, terms) in
+        [("include", &filter.include), ("exclude", &filter.exclude), ("only", &filter.only)]
+    {
+        options
+            .extend(terms.iter().flatten().map(|term| format!("--{option} {}", encoding::shell_quote(term))));
+    }
+    for (alias, id) in &filter.aliases {
+        let id = id.as_deref().unwrap_or_default();
+        let user = calendar.users.iter().find(|user| user.id == id).map_or(id, |user| user.name());
+        options.push(format!("--alias {}", encoding::shell_quote(&format!("{alias}={user}"))));
+    }
+    Some(options.join(" "))
+}
+
+fn describe_import(made: &Calendar, now: Timestamp) -> String {
+    let events = |calendar: &Calendar| {
+        let events = count_of(event_count(calendar), "event");
+        format!("{events} in {} for {}", escape(&calendar.name), escape(&user_names(calendar)))
+    };
+    let import = made.import.clone().unwrap_or_default();
+    let mut lines = vec![events(made)];
+    lines.extend(made.host.iter().map(|host| format!("refreshed from {} every hour", escape(host))));
+    // Users in other time zones get a calendar of their own, with other times.
+    lines.extend(import.others.iter().map(events));
+    let individual = made.user_absences.iter().map(|entry| {
+        format!("{}: {}", escape(&names(&entry.users)), count_of(entry.absences.len(), "event"))
+    });
+    lines.extend(shorten(individual, ABSENT_SHOWN, "more; run `pd away` to see all time off"));
+    if let Some(next) = made.absences.iter().find(|it| Timestamp::parse(&it.end).is_some_and(|end| end > now))
+    {
+        let (start, end) = (time_args::zoned_time(&next.start), time_args::zoned_time(&next.end));
+        lines.push(format!("next time off: from {start} to {end}"));
+    }
+    let absent = import
+        .absent_layers
+        .iter()
+        .map(|layer| super::schedule::describe_absence(layer, time_args::zoned_time));
+    lines.extend(shorten(absent, ABSENT_SHOWN, "more; run `pd check --weeks 26` to see all"));
+    let warnings =
+        import.warnings.iter().map(|text| format!("{}: {}", Tone::Warning.paint("warning"), escape(text)));
+    lines.extend(shorten(warnings, ABSENT_SHOWN, "more; run `pd check --weeks 26` to see all"));
+    for skipped in import.skipped.iter().take(IGNORED_SHOWN) {
+        let (event, reason) = (escape(&skipped.event), escape(&skipped.reason));
+        lines.push(format!("{}: {event} {reason}", Tone::Warning.paint("ignored")));
+    }
+    let more = import.more_skipped + import.skipped.len().saturating_sub(IGNORED_SHOWN);
+    if more > 0 {
+        lines.push(format!("{more} more events were ignored; use `pd calendar preview` to see them"));
+    }
+    lines.extend(preview::describe_unmatched(&import.unmatched, IGNORED_SHOWN));
+    if let Some(count) = import.doubtful_events {
+        lines.push(format!(
+            "{}: this calendar applies every event to all of its users, including {} that may not be their time off; \
+             add --events auto --people auto to filter it",
+            Tone::Warning.paint("warning"),
+            count_of(count, "event")
+        ));
+    }
+    if import.past > 0 {
+        lines.push(format!("skipped {}", count_of(import.past, "past event")));
+    }
+    lines.join("\n")
+}
+
+fn content(file: &Path) -> anyhow::Result<String> {
+    let mut bytes = Vec::new();
+    let read: Box<dyn Read> = if file.as_os_str() == "-" {
+        Box::new(std::io::stdin())
+    } else {
+        Box::new(std::fs::File::open(file).with_context(|| format!("cannot read {}", file.display()))?)
+    };
+    read.take(BYTES_MAX + 1)
+        .read_to_end(&mut bytes)
+        .with_context(|| format!("cannot read {}", file.display()))?;
+    if bytes.len() as u64 > BYTES_MAX {
+        anyhow::bail!(CliError::usage(
+            "the calendar is larger than 15 MiB",
+            "export only future events, or leave out attachments"
+        ));
+    }
+    Ok(encoding::decode(&bytes, None).text.into_owned())
+}

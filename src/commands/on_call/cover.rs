@@ -1,0 +1,230 @@
+//! `pd cover`: offers shifts to the team, and takes them.
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_wire::endpoints;
+use pd_wire::param;
+use pd_wire::rest::analysis::Period;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::shifts::{Cover, CoverCreate};
+use pd_wire::rest::user::User;
+use serde_json::json;
+
+use super::effect::Consent;
+use super::shifts;
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::incidents::view::names;
+use crate::lookup;
+use crate::output::{Cell, Column, column, escape, shrinking, wide};
+use crate::session::Session;
+use crate::time_args::{self, WallClock, ZoneChoice};
+
+/// Request cover for a shift, or cover for a teammate
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Ask(Ask),
+    /// List cover requests, newest first
+    #[command(after_long_help = "Examples:\n  $ pd cover list")]
+    List,
+    /// Show a cover request
+    #[command(after_long_help = "Examples:\n  $ pd cover show 3")]
+    Show {
+        /// Cover request number
+        number: u32,
+    },
+    /// Accept a cover request and take its shifts
+    #[command(after_long_help = "Examples:\n  $ pd cover accept 3")]
+    Accept {
+        /// Cover request number
+        number: u32,
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Withdraw a cover request that has not been accepted
+    #[command(after_long_help = "Examples:\n  $ pd cover withdraw 3")]
+    Withdraw {
+        /// Cover request number
+        number: u32,
+        #[command(flatten)]
+        dry: DryRun,
+    },
+}
+
+const ASK_EXAMPLES: &str = "\
+Examples:
+  Your current or next shift:
+  $ pd cover ask
+
+  Part of a shift:
+  $ pd cover ask 'friday 18:00..23:00' --note 'a concert'
+  $ pd cover ask 'dec 30..dec 31' --schedule primary --to bob,cleo";
+
+/// Ask your team to cover all or part of a shift
+///
+/// Teammates who are not on time off get a notification with a link. The first to accept takes the shift, and you are
+/// notified. You stay on call until then.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = ASK_EXAMPLES)]
+struct Ask {
+    /// Date or `START..END` range to cover [default: your current or next shift]
+    #[arg(value_name = "WHEN")]
+    when: Vec<String>,
+    /// Schedule name or ID [default: the one in which you have the shift]
+    #[arg(long, value_name = "SCHEDULE")]
+    schedule: Option<String>,
+    /// User whose shifts need cover
+    #[arg(long, value_name = "USER", default_value = "me")]
+    user: String,
+    /// Ask only these users (comma-separated)
+    #[arg(long, value_name = "USER", value_delimiter = ',')]
+    to: Vec<String>,
+    /// Note to include in the request
+    #[arg(long, value_name = "TEXT")]
+    note: Option<String>,
+    /// Time zone, such as Europe/Berlin [default: the user's time zone]
+    #[arg(long, value_name = "ZONE")]
+    zone: Option<String>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+const COLUMNS: [Column<Cover>; 8] = [
+    column("NUMBER", |it, _| Cell::new(&it.id)),
+    column("STATUS", |request, _| Cell::new(status_text(request))),
+    shrinking("USER", |it, _| Cell::new(it.user.name())),
+    shrinking("SCHEDULE", |it, _| Cell::new(it.schedule.name())),
+    column("FROM", |it, at| Cell::new(at.date(it.shifts.first().map_or("", |shift| &shift.start)))),
+    column("UNTIL", |it, at| Cell::new(at.date(it.shifts.last().map_or("", |shift| &shift.end)))),
+    wide("SHIFTS", |it, _| Cell::new(it.shifts.len().to_string())),
+    wide("NOTE", |it, _| Cell::new(&it.note)),
+];
+
+fn status_text(request: &Cover) -> String {
+    match &request.taken_by {
+        Some(user) if request.on_call_again => {
+            format!("taken by {}, but {} is on call again", user.name(), request.user.name())
+        }
+        Some(user) => format!("taken by {}", user.name()),
+        None => request.status.clone(),
+    }
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    match args.command {
+        Command::Ask(args) => ask(session, &client, args).await,
+        Command::List => {
+            session.out.check_columns(&COLUMNS)?;
+            let requests = client.all(&endpoints::LIST_COVER_REQUESTS.call()).await?;
+            let exit = session.list("cover_request", &requests, &COLUMNS, "no cover requests")?;
+            shifts::note_zone(session, !requests.is_empty());
+            Ok(exit)
+        }
+        Command::Show { number } => {
+            session.show_row("cover_request", &find(&client, number).await?, &COLUMNS)
+        }
+        Command::Accept { number, consent } => {
+            let cover = find(&client, number).await?;
+            let request = endpoints::ACCEPT_COVER.call_at(&number.to_string());
+            let exit =
+                consent.submit(session, &client, request, &format!("accept cover request {number}")).await?;
+            if session.out.is_text() && !consent.dry.is_set() {
+                session.out.note(&escape(&format!(
+                    "accepted cover request {number}: you cover for {} in {}",
+                    cover.user.name(),
+                    cover.schedule.name()
+                )));
+            }
+            Ok(exit)
+        }
+        Command::Withdraw { number, dry } => {
+            find(&client, number).await?;
+            let what = format!("withdraw cover request {number}");
+            if let Some(exit) =
+                dry.report(session, "cover_request", &json!({"id": number.to_string()}), &what)?
+            {
+                return Ok(exit);
+            }
+            let cover = client.submit(endpoints::WITHDRAW_COVER.call_at(&number.to_string())).await?;
+            session.out.object(
+                "cover_request",
+                &cover,
+                |_| {
+                    escape(&format!(
+                        "withdrew cover request {number}; {} keeps the shifts in {}",
+                        cover.user.name(),
+                        cover.schedule.name()
+                    ))
+                },
+                session.now(),
+            )?;
+            Ok(Exit::Ok)
+        }
+    }
+}
+
+async fn find(client: &pd_client::Client, number: u32) -> anyhow::Result<pd_client::Typed<Cover>> {
+    let requests = client.all(&endpoints::LIST_COVER_REQUESTS.call()).await?;
+    requests.into_iter().find(|cover| cover.id == number.to_string()).ok_or_else(|| {
+        let hint = "run `pd cover list` to list cover requests";
+        CliError::not_found(format!("cover request {number} not found"), hint).into()
+    })
+}
+
+async fn ask(session: &mut Session, client: &pd_client::Client, args: Ask) -> anyhow::Result<Exit> {
+    let user = lookup::find_as::<User>(client, Kind::User, &args.user).await?;
+    let now = session.now();
+    let clock = WallClock::of(args.zone.as_deref(), Some(&user.time_zone), now)?;
+    let typed = args.when.join(" ");
+    let mut within = None;
+    if !typed.is_empty() {
+        within = Some(time_args::parse_range(session, &clock, &typed)?);
+    }
+    let schedule = shifts::find_schedule(client, args.schedule.as_deref(), &user.head.id, within).await?;
+    // Nobody means another zone's Thursday by `thursday`.
+    let has_time_of_day = within.is_some_and(|(start, end)| !clock.formatter().is_whole_days(start, end));
+    let may_be_ambiguous = has_time_of_day && clock.parse_days(&typed).is_ok();
+    let mut zones =
+        ZoneChoice::new(clock, WallClock::of(None, Some(&schedule.time_zone), now)?, args.zone.is_some());
+    if may_be_ambiguous {
+        within = Some(zones.parse(session, |clock| Ok(clock.parse_days(&typed)?.into()))?.into());
+    }
+    let asked = lookup::ids(client, Kind::User, &args.to).await?;
+    let new = CoverCreate {
+        schedule: ReferenceInput::new(Kind::Schedule, &schedule.head.id),
+        user: Some(ReferenceInput::new(Kind::User, &user.head.id)),
+        within: within.map(|(start, end)| Period { start: start.to_iso(), end: end.to_iso() }),
+        ask: asked.into_iter().map(|id| ReferenceInput::new(Kind::User, id)).collect(),
+        note: args.note.unwrap_or_default(),
+    };
+    let request = endpoints::REQUEST_COVER.send(One(new)).with(param::DRY_RUN, args.dry.is_set());
+    let cover = client.submit(request).await?;
+    let verb =
+        if args.dry.is_set() { "would ask".to_owned() } else { format!("request {}: asked", cover.id) };
+    let mut lines = vec![escape(&format!(
+        "{verb} {} to cover for {} in {}",
+        names(&cover.asked),
+        user.name,
+        schedule.name
+    ))];
+    for shift in &cover.shifts {
+        let times = Timestamp::parse(&shift.start).zip(Timestamp::parse(&shift.end));
+        lines.extend(times.map(|(start, end)| format!("  {}", zones.format_span(start, end))));
+    }
+    session.out.object("cover_request", &cover, |_| lines.join("\n"), session.now())?;
+    if session.out.is_text() && !args.dry.is_set() {
+        session.out.note(&format!(
+            "{} stays on call until someone accepts; check the status with `pd cover list`",
+            escape(&user.name)
+        ));
+    }
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,84 @@
+//! Shows what a request does to shifts before it is made.
+
+use pd_client::Client;
+use pd_wire::configuration::ShiftChange;
+use pd_wire::endpoint::Call;
+use pd_wire::param;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::shifts::Effect;
+
+use crate::configuration::apply::describe_move;
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::output::{Tone, escape};
+use crate::session::Session;
+use crate::time_args;
+
+/// The options of a command that shows its effect, and on a terminal asks before it acts.
+#[derive(Debug, Clone, Copy, clap::Args)]
+pub struct Consent {
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+    #[command(flatten)]
+    pub dry: DryRun,
+}
+
+impl Consent {
+    /// `what` is the heading above the effect: `time off for Ann from … to …`.
+    pub(crate) async fn submit(
+        self,
+        session: &mut Session,
+        client: &Client,
+        request: Call<One<Effect>>,
+        what: &str,
+    ) -> anyhow::Result<Exit> {
+        let (now, asks) = (session.now(), !self.yes && session.out.can_prompt() && session.out.is_text());
+        let mut previewed = None;
+        if self.dry.is_set() || asks {
+            let effect = client.submit(request.clone().with(param::DRY_RUN, true)).await?;
+            session.out.object("effect", &effect, |_| format!("{what}\n{}", describe(&effect)), now)?;
+            if self.dry.is_set() {
+                session.out.note("no changes were made");
+                return Ok(Exit::Ok);
+            }
+            if !effect.unchanged && !session.out.confirm("Continue?")? {
+                return Err(CliError::failed("no changes were made").into());
+            }
+            previewed = Some(describe(&effect));
+        }
+        let effect = client.submit(request).await?;
+        let result = describe(&effect);
+        // Shifts may have changed while the prompt was open.
+        let text = match previewed.filter(|preview| *preview == result) {
+            Some(_) if effect.unchanged => "nothing changed".to_owned(),
+            Some(_) => "applied the changes above".to_owned(),
+            None => format!("{what}\n{result}"),
+        };
+        session.out.object("effect", &effect, |_| text, now)?;
+        Ok(Exit::Ok)
+    }
+}
+
+pub fn describe(effect: &Effect) -> String {
+    let local = time_args::local_zone();
+    let mut lines = Vec::new();
+    for change in &effect.moves {
+        let time_zone = local.iana_name().unwrap_or(&change.time_zone).to_owned();
+        lines.extend(describe_move(&ShiftChange { time_zone, ..change.clone() }));
+    }
+    if lines.is_empty() {
+        lines.push(
+            if effect.unchanged {
+                "  already up to date; nothing changed"
+            } else {
+                "  no shifts are reassigned"
+            }
+            .to_owned(),
+        );
+    }
+    lines.extend(
+        effect.warnings.iter().map(|it| format!("{}: {}", Tone::Warning.paint("warning"), escape(it))),
+    );
+    lines.join("\n")
+}

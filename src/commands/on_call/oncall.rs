@@ -1,0 +1,175 @@
+//! `pd oncall`: who is on call.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_client::{Client, Typed};
+use pd_wire::rest::oncall::Oncall;
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::schedule::{Entry, Schedule};
+use pd_wire::{endpoints, param};
+use serde_json::json;
+
+use crate::error::Exit;
+use crate::incidents::view::names;
+use crate::lookup;
+use crate::output::{Cell, Column, Format, column, escape, shrinking};
+use crate::session::Session;
+use crate::time_args::ZoneArgs;
+
+const EXAMPLES: &str = "\
+Examples:
+  Who is on call now:
+  $ pd oncall
+
+  At a given time, for one policy:
+  $ pd oncall --at 2026-12-24T20:00 --policy database
+
+  A user's shifts in the next four weeks:
+  $ pd oncall --user ann --until 28d
+
+  As JSON:
+  $ pd oncall --schedule primary -o json";
+
+/// Show who is on call
+///
+/// Lists users by escalation policy and level. For an agenda by day, use `pd shifts`.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Time to check: `tomorrow 9:00`, ISO 8601, or an offset from now such as 3h
+    #[arg(long, value_name = "TIME", default_value = "now")]
+    at: String,
+    /// Include everyone who is on call at any point before this time
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    #[command(flatten)]
+    clock: ZoneArgs,
+    /// Filter by escalation policy name or ID (repeatable)
+    #[arg(long, value_name = "POLICY")]
+    policy: Vec<String>,
+    /// Filter by schedule name or ID (repeatable)
+    #[arg(long, value_name = "SCHEDULE")]
+    schedule: Vec<String>,
+    /// Filter by user: name, email, ID or `me` (repeatable)
+    #[arg(long, value_name = "USER")]
+    user: Vec<String>,
+    /// Only your own shifts; the same as `--user me`
+    #[arg(long)]
+    me: bool,
+    /// Maximum number of entries
+    #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    limit: u32,
+}
+
+const COLUMNS: [Column<Oncall>; 6] = [
+    shrinking("POLICY", |it, _| Cell::new(it.escalation_policy.name())),
+    // A schedule that no policy uses is at no level.
+    column("LEVEL", |it, _| {
+        if it.escalation_level == 0 { Cell::default() } else { Cell::new(it.escalation_level.to_string()) }
+    }),
+    column("USER", |it, _| Cell::new(it.user.name())),
+    shrinking("SCHEDULE", |it, _| Cell::new(names(it.schedule.as_deref()))),
+    column("FROM", |it, at| Cell::optional(&it.start.as_ref().map(|start| at.date(start)))),
+    column("UNTIL", |it, at| Cell::optional(&it.end.as_ref().map(|end| at.date(end)))),
+];
+
+pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
+    if args.me {
+        args.user.push("me".to_owned());
+    }
+    let now = session.now();
+    let clock = args.clock.clock(now)?;
+    let since = clock.parse_start(&args.at)?;
+    let until = args.until.as_deref().map(|typed| clock.parse_end(typed, since)).transpose()?;
+    let client = session.client().await?;
+    let mut request = endpoints::LIST_ONCALLS.call().with(param::TIME_ZONE, "UTC");
+    // The server decides what now is, so that changes of the last moment count.
+    if since != now {
+        request =
+            request.with(param::SINCE, since.to_iso()).with(param::UNTIL, until.unwrap_or(since).to_iso());
+    } else if let Some(until) = until {
+        request = request.with(param::UNTIL, until.to_iso());
+    }
+    for (name, kind, given) in [
+        (param::POLICY_IDS, Kind::Policy, &args.policy),
+        (param::SCHEDULE_IDS, Kind::Schedule, &args.schedule),
+        (param::USER_IDS, Kind::User, &args.user),
+    ] {
+        for id in lookup::ids(&client, kind, given).await? {
+            request = request.with(name, id);
+        }
+    }
+    let mut listed = client.list::<Oncall>(&request, args.limit as usize).await?;
+    if args.policy.is_empty() {
+        for id in lookup::ids(&client, Kind::Schedule, &args.schedule).await? {
+            let unasked = unused_schedule(&client, &id, since, until).await?;
+            if let Some((name, _)) = unasked.as_ref().filter(|_| session.out.is_text()) {
+                let name = escape(name);
+                session.out.note(&format!(
+                    "schedule {name} is not used by any escalation policy, so it pages no one"
+                ));
+            }
+            listed.items.extend(unasked.into_iter().flat_map(|(_, serving)| serving));
+        }
+        let users = lookup::ids(&client, Kind::User, &args.user).await?;
+        listed.items.retain(|it| users.is_empty() || users.contains(&it.user.id));
+    }
+    if session.out.is_quiet() || session.out.format() == Format::Name {
+        // An on-call entry has no id; its user has one.
+        let users: BTreeMap<_, _> = listed.items.iter().map(|it| (&it.user.id, json!(it.user))).collect();
+        listed.items = users.into_values().map(Typed::read).collect::<Result<_, _>>()?;
+    }
+    session.out.list("user", &listed.items, &COLUMNS, now)?;
+    super::shifts::note_zone(session, listed.items.iter().any(|entry| entry.start.is_some()));
+    if listed.items.is_empty() && session.out.is_text() {
+        let none = match args.user.as_slice() {
+            [] => "nobody is on call",
+            [only] if only == "me" => "you are not on call",
+            _ => "none of these users is on call",
+        };
+        session.out.note(none);
+    }
+    if listed.more {
+        session
+            .out
+            .note(&format!("more entries match; use --limit {} to see more", (args.limit * 10).min(10_000)));
+    }
+    Ok(Exit::Ok)
+}
+
+/// The name and the on-call users of a schedule that no policy uses: `/oncalls` lists schedules by policy only.
+async fn unused_schedule(
+    client: &Client,
+    id: &str,
+    since: Timestamp,
+    until: Option<Timestamp>,
+) -> anyhow::Result<Option<(String, Vec<Typed<Oncall>>)>> {
+    // A range of one second is the shortest that contains a shift.
+    let end = until.unwrap_or(since).max(since.plus(Duration::from_secs(1)));
+    let request = endpoints::GET_SCHEDULE
+        .call_at(id)
+        .with(param::SINCE, since.to_iso())
+        .with(param::UNTIL, end.to_iso())
+        .with(param::OVERFLOW, "true")
+        .with(param::TIME_ZONE, "UTC");
+    let Schedule { head, name, escalation_policies, final_schedule, .. } =
+        client.one::<Schedule>(&request).await?.into_inner();
+    if !escalation_policies.is_empty() {
+        return Ok(None);
+    }
+    let reference = Reference { kind: "schedule_reference".to_owned(), summary: Some(name.clone()), ..head };
+    let begun = |entry: &&Entry| {
+        until.is_some() || Timestamp::parse(&entry.start).is_some_and(|start| start <= since)
+    };
+    let entries = final_schedule.unwrap_or_default().rendered_schedule_entries;
+    let serving = entries.iter().filter(begun).map(|entry| {
+        Typed::read(json!({
+            "escalation_policy": null, "escalation_level": null, "schedule": reference,
+            "user": entry.user, "start": entry.start, "end": entry.end,
+        }))
+    });
+    Ok(Some((name, serving.collect::<Result<_, _>>()?)))
+}

@@ -1,0 +1,328 @@
+//! `pd override`: schedule overrides.
+
+mod swap;
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_client::{Client, Typed};
+use pd_wire::rest::envelope::Named as _;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::schedule::{Override, OverrideCreate, OverridesCreate, Schedule};
+use pd_wire::rest::user::User;
+use pd_wire::{endpoints, param};
+use serde_json::json;
+
+use crate::confirmation::Confirmation;
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
+use crate::session::Session;
+use crate::time_args::{self, Direction, ZoneChoice, length};
+use pd_wire::rest::shifts::Effect;
+
+/// The range of `list` without `--until`.
+const DEFAULT_RANGE: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+/// How far ahead an override is searched by its ID: the longest range that the server lists.
+const SEARCH_RANGE: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+
+/// Manage schedule overrides
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    Swap(swap::Swap),
+    List(List),
+    Show(Show),
+    Delete(Delete),
+}
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  Take over now, for four hours:
+  $ pd override create primary --user ann --for 4h
+
+  A weekend, in the schedule's time zone:
+  $ pd override create primary --user bob --start 'friday 18:00' --end 'monday 9:00'
+
+  Christmas:
+  $ pd override create primary --user bob --start 2026-12-24T18:00 --end 2026-12-27T09:00";
+
+/// `--zone`, which defaults to the schedule's.
+#[derive(Debug, clap::Args)]
+struct ScheduleZoneArgs {
+    /// Time zone, such as Europe/Berlin, or `local` [default: the schedule's; a terminal asks if yours differs]
+    #[arg(long, value_name = "ZONE")]
+    zone: Option<String>,
+}
+
+impl ScheduleZoneArgs {
+    fn zones(&self, schedule: &Schedule, now: Timestamp) -> anyhow::Result<ZoneChoice> {
+        ZoneChoice::for_schedule(self.zone.as_deref(), &schedule.time_zone, now)
+    }
+}
+
+/// Temporarily put a user on call
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Schedule name or ID
+    #[arg(value_name = "SCHEDULE")]
+    schedule: String,
+    /// User to put on call: name, email, ID or `me`
+    #[arg(long, value_name = "USER")]
+    user: String,
+    /// Start time: `tonight`, `monday 9:00`, ISO 8601, or an offset from now such as 3h
+    #[arg(long, value_name = "TIME", default_value = "now")]
+    start: String,
+    /// End time
+    #[arg(long, value_name = "TIME", required_unless_present = "length")]
+    end: Option<String>,
+    /// Duration, instead of an end time
+    #[arg(long = "for", value_name = "DURATION", conflicts_with = "end", value_parser = length)]
+    length: Option<Duration>,
+    #[command(flatten)]
+    clock: ScheduleZoneArgs,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  $ pd override list primary
+  $ pd override list primary --since 2026-12-01 --until 2027-01-01 -o json";
+
+/// List a schedule's overrides
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = LIST_EXAMPLES)]
+struct List {
+    /// Schedule name or ID
+    #[arg(value_name = "SCHEDULE")]
+    schedule: String,
+    /// Start time: `monday`, `2026-12-24`, or a duration ago such as 7d
+    #[arg(long, value_name = "TIME", default_value = "now", allow_hyphen_values = true)]
+    since: String,
+    /// End time [default: 90 days after the start]
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    #[command(flatten)]
+    clock: ScheduleZoneArgs,
+}
+
+/// Show a current or upcoming override
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd override show primary P1A2B3C")]
+struct Show {
+    /// Schedule name or ID
+    #[arg(value_name = "SCHEDULE")]
+    schedule: String,
+    /// Override ID
+    #[arg(value_name = "ID")]
+    id: String,
+}
+
+const DELETE_EXAMPLES: &str = "\
+Examples:
+  $ pd override delete primary P1A2B3C";
+
+/// Delete an override, or end it now if it has already started
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = DELETE_EXAMPLES)]
+struct Delete {
+    /// Schedule name or ID
+    #[arg(value_name = "SCHEDULE")]
+    schedule: String,
+    /// Override ID
+    #[arg(value_name = "ID")]
+    id: String,
+    #[command(flatten)]
+    confirmation: Confirmation,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+const COLUMNS: [Column<Override>; 4] = [
+    shrinking("USER", |it, _| Cell::new(it.user.name())),
+    column("FROM", |it, at| Cell::new(at.date(&it.start))),
+    column("UNTIL", |it, at| Cell::new(at.date(&it.end))),
+    column("ID", |it, _| Cell::new(&it.id)),
+];
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Create(args) => create(session, args).await,
+        Command::Swap(args) => swap::run(session, args).await,
+        Command::List(args) => list(session, args).await,
+        Command::Show(args) => show(session, args).await,
+        Command::Delete(args) => delete(session, args).await,
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let now = session.now();
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let user = lookup::find_as::<User>(&client, Kind::User, &args.user).await?;
+    let mut zones = args.clock.zones(&schedule, now)?;
+    let [start, end] = zones.parse(session, |clock| {
+        let start = clock.parse_start(&args.start)?;
+        let end = match &args.end {
+            Some(typed) => clock.parse_end(typed, start)?,
+            None => start.plus(args.length.unwrap_or_default()),
+        };
+        Ok([start, end])
+    })?;
+    if end <= start {
+        let message = "the override would end before it starts";
+        return Err(CliError::usage(message, "use a later --end, or set a duration with --for").into());
+    }
+    let (who, name) = (escape(&user.name), escape(&schedule.name));
+    let shift = |start: Timestamp, end: Timestamp| format!("in {name} {}", zones.format_span(start, end));
+    let cover = new_override(&user, start, end);
+    let preview = OverridesCreate { one: Some(cover.clone()), many: None };
+    if preview_overrides(session, &client, &schedule.head.id, preview).await.unchanged {
+        session.out.note("this override already exists, so nothing changes");
+    }
+    if let Some(exit) =
+        args.dry.report(session, "override", &cover, &format!("put {who} on call {}", shift(start, end)))?
+    {
+        return Ok(exit);
+    }
+    let call = endpoints::CREATE_OVERRIDES
+        .send_to(&schedule.head.id, OverridesCreate { one: Some(cover), many: None });
+    let made = Typed::<Override>::read(client.execute(call).await?.field(Override::ONE)?)?;
+    // The server may have changed the times: a start in the past becomes now.
+    let shift =
+        shift(Timestamp::parse(&made.start).unwrap_or(start), Timestamp::parse(&made.end).unwrap_or(end));
+    session.out.object("override", &made, |_| format!("{who} is on call {shift}"), now)?;
+    if session.out.is_text() && schedule.escalation_policies.is_empty() {
+        session
+            .out
+            .warn(&format!("no escalation policy uses schedule {name}, so this override pages no one"));
+    }
+    Ok(Exit::Ok)
+}
+
+/// Prints the conflicts that the overrides would cause.
+async fn preview_overrides(
+    session: &mut Session,
+    client: &Client,
+    schedule: &str,
+    new: OverridesCreate,
+) -> Effect {
+    // PagerDuty and older servers have no previews. If the change is invalid, making it reports why.
+    let Ok(effect) = client.one(&endpoints::PREVIEW_OVERRIDES.send_to(schedule, new)).await else {
+        return Effect::default();
+    };
+    for warning in &effect.warnings {
+        session.out.warn(&escape(warning));
+    }
+    (*effect).clone()
+}
+
+fn new_override(user: &User, start: Timestamp, end: Timestamp) -> OverrideCreate {
+    OverrideCreate {
+        start: start.to_iso(),
+        end: end.to_iso(),
+        user: ReferenceInput::new(Kind::User, &user.head.id),
+    }
+}
+
+async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let now = session.now();
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let clock = args.clock.zones(&schedule, now)?.clock;
+    let since = clock.parse(&args.since, Direction::Near)?;
+    let until = match &args.until {
+        Some(typed) => clock.parse_end(typed, since)?,
+        None => since.plus(DEFAULT_RANGE),
+    };
+    let overrides = fetch(&client, &schedule, since, until).await?;
+    let exit = session.list("override", &overrides, &COLUMNS, "no overrides")?;
+    super::shifts::note_zone(session, !overrides.is_empty());
+    Ok(exit)
+}
+
+async fn fetch(
+    client: &Client,
+    schedule: &Schedule,
+    since: Timestamp,
+    until: Timestamp,
+) -> Result<Vec<Typed<Override>>, pd_client::Error> {
+    let request = endpoints::LIST_OVERRIDES
+        .call_at(&schedule.head.id)
+        .with(param::SINCE, since.to_iso())
+        .with(param::UNTIL, until.to_iso())
+        .with(param::OVERFLOW, "true")
+        .with(param::TIME_ZONE, "UTC");
+    client.many(&request).await
+}
+
+async fn find(
+    client: &Client,
+    schedule: &Schedule,
+    id: &str,
+    now: Timestamp,
+) -> Result<Option<Typed<Override>>, pd_client::Error> {
+    let overrides = fetch(client, schedule, now, now.plus(SEARCH_RANGE)).await?;
+    Ok(overrides.into_iter().find(|entry| entry.id == id))
+}
+
+fn not_found(id: &str) -> CliError {
+    CliError::not_found(
+        format!("override {} not found", escape(id)),
+        "run `pd override list SCHEDULE` to list overrides",
+    )
+}
+
+async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let found =
+        find(&client, &schedule, &args.id, session.now()).await?.ok_or_else(|| not_found(&args.id))?;
+    session.show_row("override", &found, &COLUMNS)
+}
+
+async fn delete(session: &mut Session, args: Delete) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let now = session.now();
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let gone = json!({"id": args.id, "type": "override"});
+    let found = match find(&client, &schedule, &args.id, now).await {
+        Ok(None) if args.dry.is_set() => return Err(not_found(&args.id).into()),
+        // Only for the messages: the server also finds overrides that are further ahead.
+        found => found.ok().flatten(),
+    };
+    let details = found.map_or_else(String::new, |entry| {
+        let (start, end) = (time_args::zoned_time(&entry.start), time_args::zoned_time(&entry.end));
+        format!(": {} from {start} to {end}", escape(entry.user.name()))
+    });
+    let what = format!("delete override {} from {}{details}", escape(&args.id), escape(&schedule.name));
+    if let Some(exit) = args.dry.report(session, "override", &gone, &what)? {
+        return Ok(exit);
+    }
+    args.confirmation.ask(session, &what)?;
+    let answer = client.execute(endpoints::DELETE_OVERRIDE.call_at((&schedule.head.id, &args.id))).await?;
+    let ended = answer.status == 200;
+    let gone =
+        answer.field("override").ok().filter(|shortened| ended && !shortened.is_null()).unwrap_or(gone);
+    let name = escape(&schedule.name);
+    let said = |_: &TimeFormat| {
+        if ended {
+            format!("ended the override in {name} now (was{details})")
+        } else {
+            format!("deleted the override in {name}{details}")
+        }
+    };
+    session.out.object("override", &gone, said, now)?;
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,116 @@
+//! `pd team`: teams and their members.
+
+use pd_base::kind::Kind;
+use pd_client::Typed;
+use pd_wire::configuration::{self as file, Configuration};
+use pd_wire::endpoints;
+use pd_wire::rest::team::{Member, Team};
+
+use crate::configuration::apply;
+use crate::dry_run::DryRun;
+use crate::edit;
+use crate::error::Exit;
+use crate::incidents::view::labelled;
+use crate::lookup;
+use crate::object::{Deletion, Name, NamePart, Object, head, takes, with_field};
+use crate::output::{Cell, Column, column, escape, shrinking, wide};
+use crate::session::Session;
+
+/// Manage teams and their members
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  $ pd team list
+  $ pd team list -o json";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  $ pd team show platform
+  $ pd team show platform --jq '.members[].user.summary'";
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Create a team
+    #[command(after_long_help = "Examples:\n  $ pd team create platform ann bob")]
+    Create {
+        /// Name
+        name: String,
+        /// Team members
+        #[arg(value_name = "USER", value_delimiter = ',')]
+        members: Vec<String>,
+        #[command(flatten)]
+        dry: DryRun,
+    },
+    /// List teams
+    #[command(after_long_help = LIST_EXAMPLES)]
+    List(NamePart),
+    /// Show a team and its members
+    #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Team)))]
+    Show(Name),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::on_call::Team>>),
+    /// Delete a team, keeping its schedules and policies
+    #[command(
+        after_long_help = "Examples:\n  $ pd team delete platform --confirm platform",
+        mut_arg("name", takes(Kind::Team))
+    )]
+    Delete(Deletion),
+}
+
+const COLUMNS: [Column<Team>; 3] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
+];
+
+const TEAMS: Object<Team> = Object::new(Kind::Team, &COLUMNS);
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Change(command) => command.run(session).await,
+        Command::Create { name, members, dry } => {
+            let client = session.client().await?;
+            lookup::check_new(&client, Kind::Team, &name).await?;
+            let team = new_team(name, lookup::file_names(&client, Kind::User, &members).await?);
+            apply::apply_lines(
+                session,
+                &client,
+                Configuration { teams: Some(vec![team]), ..Configuration::default() },
+                dry.is_set(),
+            )
+            .await
+        }
+        Command::Delete(args) => TEAMS.delete(session, &args).await,
+        Command::List(args) => TEAMS.list(session, args).await,
+        Command::Show(args) => {
+            let client = session.client().await?;
+            let team = lookup::find_as::<Team>(&client, Kind::Team, &args.name).await?;
+            let members = endpoints::LIST_TEAM_MEMBERS.call_at(&team.head.id);
+            let members = client.all::<Member>(&members).await?;
+            TEAMS.print(session, &with_field(&team, "members", &members), |_| describe(&team, &members))
+        }
+    }
+}
+
+fn describe(team: &Team, members: &[Typed<Member>]) -> String {
+    let about =
+        [escape(team.description.as_deref().unwrap_or_default()), labelled("parent team", &team.parent)];
+    let mut told = head(&team.head.id, &team.name, None, about);
+    for member in members {
+        told += &format!("  {}, {}\n", escape(member.user.name()), escape(&member.role));
+    }
+    told
+}
+
+pub fn new_team(name: String, emails: Vec<String>) -> file::Team {
+    file::Team {
+        name,
+        members: Some(emails.into_iter().map(|user| file::Member { user, role: None }).collect()),
+        ..file::Team::default()
+    }
+}

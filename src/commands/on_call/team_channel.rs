@@ -1,0 +1,171 @@
+//! `pd channel`: team channels, in which levels of escalation policies post.
+
+use pd_base::kind::Kind;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::team_channel::TeamChannel;
+use pd_wire::rest::team_channel::TeamChannelUpdate;
+
+use super::user::contact::{POLL_INTERVAL, RESULT_TIMEOUT, has_news};
+use super::user::describe_health;
+use crate::dry_run::DryRun;
+use crate::edit;
+use crate::error::Exit;
+use crate::incidents::view::{labelled, names};
+use crate::lookup;
+use crate::object::{Name, NamePart, Object, Removal, head, takes};
+use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
+use crate::session::Session;
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd channel create ops slack C012AB3CD --handoffs primary
+  $ pd channel create ops-list email ops@example.com";
+
+/// Manage team channels
+///
+/// Escalation levels and handoff announcements post to chat rooms and mailing lists. These posts do not page anyone.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// Create a team channel
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Name used to refer to the channel in escalation policies
+    name: String,
+    /// Channel type: slack, teams, telegram, email, ntfy, pushover or gateway
+    #[arg(value_name = "TYPE")]
+    kind: String,
+    /// Destination: a channel ID, URL or email address
+    #[arg(allow_hyphen_values = true)]
+    address: String,
+    /// Announce each handoff of these schedules (comma-separated)
+    #[arg(long, value_name = "SCHEDULE", value_delimiter = ',')]
+    handoffs: Vec<String>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    /// List team channels
+    #[command(after_long_help = "Examples:\n  $ pd channel list")]
+    List(NamePart),
+    /// Show a team channel
+    #[command(
+        after_long_help = "Examples:\n  $ pd channel show ops",
+        mut_arg("name", takes(Kind::TeamChannel))
+    )]
+    Show(Name),
+    /// Post a test message and show the result
+    #[command(
+        after_long_help = "Examples:\n  $ pd channel test ops",
+        mut_arg("name", takes(Kind::TeamChannel))
+    )]
+    Test(Name),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::on_call::TeamChannel>>),
+    /// Delete a team channel that is not used by any policy
+    #[command(
+        after_long_help = "Examples:\n  $ pd channel delete ops",
+        mut_arg("name", takes(Kind::TeamChannel))
+    )]
+    Delete(Removal),
+}
+
+const COLUMNS: [Column<TeamChannel>; 6] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("TYPE", |it, _| Cell::new(&it.channel)),
+    shrinking("ADDRESS", |it, _| Cell::new(&it.address)),
+    shrinking("POLICIES", |it, _| Cell::new(names(&it.escalation_policies))),
+    column("LAST POST", |it, _| Cell::optional(&it.health.last_result)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+];
+
+const CHANNELS: Object<TeamChannel> = Object { describe, ..Object::new(Kind::TeamChannel, &COLUMNS) };
+const SINGULAR: &str = Kind::TeamChannel.names().singular;
+
+fn describe(channel: &TeamChannel, moment: &TimeFormat) -> String {
+    let about = [
+        escape(&format!("{} {}", channel.channel, channel.address)),
+        labelled("policies", &channel.escalation_policies),
+        labelled("handoffs", &channel.handoffs),
+        describe_health(&channel.health, moment),
+    ];
+    head(&channel.head.id, &channel.name, None, about)
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Change(command) => command.run(session).await,
+        Command::Create(args) => create(session, args).await,
+        Command::List(args) => CHANNELS.list(session, args).await,
+        Command::Show(args) => CHANNELS.show(session, &args).await,
+        Command::Test(args) => test(session, &args).await,
+        Command::Delete(args) => {
+            let what = |it: &TeamChannel| format!("delete the team channel {}", escape(&it.name));
+            let Some(gone) = CHANNELS.remove(session, &args, what).await? else { return Ok(Exit::Ok) };
+            CHANNELS.print(session, &gone, |_| format!("deleted {}", escape(&gone.name)))
+        }
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let mut handoffs = Vec::new();
+    for schedule in &args.handoffs {
+        handoffs
+            .push(ReferenceInput::new(Kind::Schedule, &lookup::id(&client, Kind::Schedule, schedule).await?));
+    }
+    let new = TeamChannelUpdate {
+        name: Some(args.name.clone()),
+        channel: Some(args.kind),
+        address: Some(args.address),
+        secret: None,
+        handoffs: Some(handoffs).filter(|handoffs| !handoffs.is_empty()),
+    };
+    let name = escape(&args.name);
+    if let Some(exit) =
+        args.dry.report(session, SINGULAR, &new, &format!("create the team channel {name}"))?
+    {
+        return Ok(exit);
+    }
+    let made = client.submit(endpoints::CREATE_TEAM_CHANNEL.send(One(new))).await?;
+    if let Some(reason) = &made.health.blocked_reason {
+        session.out.warn(&format!("nothing can be posted to this channel yet: {}", escape(reason)));
+    }
+    if let Some(warning) = &made.health.address_warning {
+        session.out.warn(&escape(warning));
+    }
+    CHANNELS.print(session, &made, |_| {
+        if made.handoffs.is_empty() {
+            format!("created {name}; to post to it, add `channels = [\"{name}\"]` to an escalation level")
+        } else {
+            format!("created {name}; it announces the handoffs of {}", escape(&names(&made.handoffs)))
+        }
+    })
+}
+
+async fn test(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let id = lookup::id(&client, Kind::TeamChannel, &args.name).await?;
+    let before = client.submit(endpoints::TEST_TEAM_CHANNEL.call_at(&id)).await?;
+    let began = session.clock().monotonic();
+    while session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
+        session.clock().sleep(POLL_INTERVAL).await;
+        let after = client.one(&endpoints::GET_TEAM_CHANNEL.call_at(&id)).await?;
+        if has_news(&before.health, &after.health) {
+            let result = after.health.last_result.as_deref().unwrap_or_default();
+            let reason = after.health.last_failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+            CHANNELS.print(session, &after, |_| escape(&format!("{result}{reason}")))?;
+            return Ok(if result == "sent" { Exit::Ok } else { Exit::Failed });
+        }
+    }
+    anyhow::bail!("no result after one minute; check later with `pd channel show`")
+}

@@ -1,0 +1,232 @@
+//! `pd user invite` and `pd user login`: links and codes that sign a user in once.
+
+use pd_base::kind::Kind;
+use pd_client::{Client, Typed};
+use pd_wire::configuration::{Configuration, Member};
+use pd_wire::rest::sign_in::SignInCode;
+use pd_wire::rest::user::User;
+use pd_wire::{endpoints, param};
+use qrcodegen::{QrCode, QrCodeEcc};
+use serde_json::{Value, json};
+
+use super::create::new_user;
+use crate::configuration::{apply, export};
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::object::title;
+use crate::output::escape;
+use crate::session::Session;
+use crate::time_args::ZoneArgs;
+use crate::{arguments, lookup};
+
+const INVITE_EXAMPLES: &str = "\
+Examples:
+  $ pd user invite 'Hana <hana@example.org>' --team platform --zone Asia/Tokyo
+  $ pd user invite tom@example.org wei@example.org --role responder
+  $ pd user invite bob --print";
+
+/// Invite users with single-use links
+///
+/// Creates the user if needed. The link is valid for a week; it signs them in so they can add a contact method and receive
+/// a test page. It is emailed if the server has an SMTP relay, and printed otherwise. `pd check` lists users who have not
+/// finished setup.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = INVITE_EXAMPLES)]
+pub(super) struct Invite {
+    /// Email addresses, or existing users
+    #[arg(value_name = "EMAIL", required = true)]
+    who: Vec<String>,
+    /// Name for a new user [default: derived from the email address]
+    #[arg(long)]
+    name: Option<String>,
+    /// Role for new users: admin, user, limited_user (or responder), observer [default: user]
+    #[arg(long, value_parser = arguments::any_role())]
+    role: Option<String>,
+    /// Team to add the user to (repeatable)
+    #[arg(long, value_name = "TEAM")]
+    team: Vec<String>,
+    /// Print the link instead of emailing it
+    #[arg(long)]
+    print: bool,
+    #[command(flatten)]
+    zone: ZoneArgs,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// Show a code for signing in to the web app
+///
+/// Scan the QR code with your phone, or enter the code at `/login`. The code works once and expires in 10 minutes.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd user login\n  $ pd user login bob")]
+pub(super) struct Login {
+    /// User to sign in; only admins can specify someone else
+    #[arg(value_name = "USER", default_value = "me")]
+    user: String,
+}
+
+pub(super) async fn invite(session: &mut Session, args: Invite) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let (emails, lines) = missing(session, &client, &args).await?;
+    if lines != Configuration::default() {
+        for change in apply::apply_quietly(&client, lines, args.dry.is_set()).await?.changes {
+            let sign = if change.action == "create" { "+" } else { "~" };
+            session.out.note(&escape(&format!("{sign} {} {}", change.kind, change.name)));
+        }
+    }
+    let planned = one_or_list(emails.iter().map(|email| json!({"email": email})).collect());
+    let what = format!("invite {}", escape(&emails.join(", ")));
+    if let Some(exit) = args.dry.report(session, "sign_in_code", &planned, &what)? {
+        return Ok(exit);
+    }
+    send(session, &client, &emails, args.print).await
+}
+
+/// Invites existing users, and reports for each whether the link was emailed.
+pub async fn send(
+    session: &mut Session,
+    client: &Client,
+    emails: &[String],
+    print: bool,
+) -> anyhow::Result<Exit> {
+    let mut invitations: Vec<Typed<SignInCode>> = Vec::new();
+    for email in emails {
+        let id = lookup::id(client, Kind::User, email).await?;
+        let invitation = client.one(&endpoints::INVITE_USER.call_at(&id).with(param::PRINT, print)).await?;
+        if session.out.is_prose() {
+            let text = invitation.url.clone().unwrap_or_else(|| format!("sending an invitation to {email}"));
+            session.out.text(&escape(&text))?;
+        }
+        if invitation.url.is_some() && session.out.is_text() {
+            session.out.note(&escape(&format!(
+                "share this link only with {email}; it works once and expires in a week"
+            )));
+        }
+        invitations.push(invitation);
+    }
+    if !session.out.is_prose() {
+        let invitations = one_or_list(invitations.into_iter().map(Typed::into_json).collect());
+        session.out.object("sign_in_code", &invitations, |_| String::new(), session.now())?;
+    }
+    Ok(Exit::Ok)
+}
+
+/// Scripts that invite one user expect an object.
+fn one_or_list(mut values: Vec<Value>) -> Value {
+    if values.len() == 1 { values.remove(0) } else { Value::Array(values) }
+}
+
+/// The users' addresses, and what must be applied before the invitations. Checks every user before any is created.
+async fn missing(
+    session: &Session,
+    client: &Client,
+    args: &Invite,
+) -> anyhow::Result<(Vec<String>, Configuration)> {
+    let mut lines = Configuration::default();
+    let mut emails: Vec<String> = Vec::new();
+    for who in args.who.iter().flat_map(|typed| split_addresses(typed)) {
+        let new = who.contains('@').then(|| new_user(who, args.zone.clock(session.now())?.zone_name()?));
+        match new.transpose()? {
+            Some(user) if emails.iter().any(|email| email.eq_ignore_ascii_case(&user.email)) => {}
+            Some(mut user) if !lookup::exists(client, Kind::User, &user.email).await? => {
+                (user.name, user.role) = (args.name.clone().unwrap_or(user.name), args.role.clone());
+                emails.push(user.email.clone());
+                lines.users.get_or_insert_default().push(user);
+            }
+            known => {
+                let name = known.map_or_else(|| who.to_owned(), |user| user.email);
+                for user in lookup::find_all(client, Kind::User, &[name]).await? {
+                    let user = lookup::read_as::<User>(user)?.into_inner();
+                    check_flags_match(session, args, &user)?;
+                    if !emails.contains(&user.email) {
+                        emails.push(user.email);
+                    }
+                }
+            }
+        }
+    }
+    if args.name.is_some() && emails.len() > 1 {
+        let hint = "write each user as 'Name <email>' instead";
+        return Err(CliError::usage("--name cannot be used with several users", hint).into());
+    }
+    let names = lookup::file_names(client, Kind::Team, &args.team).await?;
+    if !names.is_empty() {
+        let mut teams = export::current(client).await?.teams.unwrap_or_default();
+        teams.retain(|team| names.contains(&team.name));
+        for members in teams.iter_mut().map(|team| team.members.get_or_insert_default()) {
+            for email in &emails {
+                if !members.iter().any(|member| member.user.eq_ignore_ascii_case(email)) {
+                    members.push(Member { user: email.clone(), role: Some("responder".to_owned()) });
+                }
+            }
+        }
+        lines.teams = Some(teams);
+    }
+    Ok((emails, lines))
+}
+
+/// A comma can also be part of a name, as in `Lee, Ann <ann@example.org>`.
+fn split_addresses(typed: &str) -> Vec<&str> {
+    let parts: Vec<&str> = typed.split(',').map(str::trim).collect();
+    if parts.iter().all(|part| part.contains('@')) { parts } else { vec![typed] }
+}
+
+/// An interrupted invitation may have created the user already, so repeating it with the same flags must work.
+fn check_flags_match(session: &Session, args: &Invite, user: &User) -> anyhow::Result<()> {
+    let mut different = Vec::new();
+    if args.name.as_ref().is_some_and(|name| name.trim() != user.name) {
+        different.push(format!("the name {}", user.name));
+    }
+    if args.role.as_ref().is_some_and(|role| role != user.role.as_str()) {
+        different.push(format!("the role {}", user.role.as_str()));
+    }
+    if args.zone.zone.is_some() && args.zone.clock(session.now())?.zone_name()? != user.time_zone {
+        different.push(format!("the time zone {}", user.time_zone));
+    }
+    if different.is_empty() {
+        return Ok(());
+    }
+    let message = escape(&format!("{} already exists with {}", user.email, different.join(" and ")));
+    Err(CliError::usage(
+        message,
+        "--name, --role and --zone only apply to new users; use `pd user set` to update this user",
+    )
+    .into())
+}
+
+pub(super) async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let user = lookup::find_as::<User>(&client, Kind::User, &args.user).await?;
+    let made = client.one(&endpoints::CREATE_SIGN_IN_CODE.call_at(&user.head.id)).await?;
+    let (url, code) =
+        (escape(made.url.as_deref().unwrap_or_default()), escape(made.code.as_deref().unwrap_or_default()));
+    let text = format!(
+        "{}{url}\n\nOr enter {} and the code {} at {}/login. The code works once and expires in 10 minutes.",
+        picture(&url, session.out.has_color()).unwrap_or_default(),
+        escape(&user.email),
+        title(&code),
+        url.split("/login/").next().unwrap_or_default(),
+    );
+    session.out.object("sign_in_code", &made, |_| text, session.now())?;
+    Ok(Exit::Ok)
+}
+
+/// A QR code with two rows in each line. Its light parts are drawn, which is right on a dark terminal; with colours, on any.
+fn picture(url: &str, has_color: bool) -> Option<String> {
+    const MARGIN: i32 = 3;
+    let code = QrCode::encode_text(url, QrCodeEcc::Low).ok()?;
+    let colours = anstyle::Ansi256Color(231).on(anstyle::Ansi256Color(16));
+    let style = if has_color { colours } else { anstyle::Style::new() };
+    let line = |y: i32| {
+        let signs = (-MARGIN..code.size() + MARGIN).map(|x| {
+            match (code.get_module(x, y), code.get_module(x, y + 1)) {
+                (false, false) => '█',
+                (false, true) => '▀',
+                (true, false) => '▄',
+                (true, true) => ' ',
+            }
+        });
+        format!("{style}{}{style:#}\n", String::from_iter(signs))
+    };
+    Some((-MARGIN..code.size() + MARGIN).step_by(2).map(line).collect())
+}

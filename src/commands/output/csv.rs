@@ -1,0 +1,133 @@
+//! CSV: without formulas, since most of it ends in a spreadsheet; exact on request.
+
+use std::borrow::Cow;
+use std::io;
+
+use serde_json::Value;
+
+use super::columns::plain;
+use super::escape::escape;
+use super::table::FilledColumn;
+use super::time::TimeFormat;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Audience {
+    /// Every cell is exact.
+    Program,
+    /// A cell that would start a formula gets a `'` before it, which spreadsheets take for text.
+    Spreadsheet,
+    /// The same, with control characters escaped.
+    Terminal,
+}
+
+/// Characters that start a formula; a spreadsheet skips tabs and line ends before them.
+const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
+
+impl Audience {
+    fn cell<'t>(self, text: &'t str) -> Cow<'t, str> {
+        let safe: Cow<'_, str> =
+            if self != Self::Program && is_formula(text) { format!("'{text}").into() } else { text.into() };
+        if self == Self::Terminal { escape(&safe).into() } else { safe }
+    }
+
+    /// Rows of cells as CSV.
+    fn lines<R: IntoIterator<Item = String>>(self, rows: impl IntoIterator<Item = R>) -> io::Result<String> {
+        let mut writer = csv::Writer::from_writer(Vec::new());
+        for row in rows {
+            writer.write_record(row.into_iter().map(|text| self.cell(&text).into_owned()))?;
+        }
+        let bytes = writer.into_inner().map_err(|error| io::Error::other(error.to_string()))?;
+        String::from_utf8(bytes).map_err(io::Error::other)
+    }
+}
+
+/// Rows of cells, for a file that will be opened in a spreadsheet.
+pub fn spreadsheet_csv<R: IntoIterator<Item = String>>(rows: Vec<R>) -> io::Result<String> {
+    Audience::Spreadsheet.lines(rows)
+}
+
+/// Whether a spreadsheet would evaluate `text`. Numbers are harmless.
+fn is_formula(text: &str) -> bool {
+    // Some keyboards type these signs in full width, and some spreadsheets accept them.
+    let begins =
+        text.trim_start_matches([' ', '\n']).starts_with(|c| FORMULA.contains(&c) || "＝＋－＠".contains(c));
+    begins && !text.parse::<f64>().is_ok_and(f64::is_finite)
+}
+
+pub(super) fn columns(
+    rows: &[usize],
+    columns: &[&FilledColumn<'_>],
+    moment: &TimeFormat,
+    header: bool,
+    reader: Audience,
+) -> io::Result<String> {
+    let head = header.then(|| columns.iter().map(|column| column.title.to_lowercase()).collect::<Vec<_>>());
+    let cells = |&row: &usize| columns.iter().map(|column| (column.cell)(row, moment).into_text()).collect();
+    reader.lines(head.into_iter().chain(rows.iter().map(cells)))
+}
+
+/// An object's fields, without lists and nested objects.
+pub(super) fn object(object: &Value, header: bool, reader: Audience) -> io::Result<String> {
+    let simple = object.as_object().into_iter().flatten();
+    let simple = simple.filter(|(_, value)| !value.is_array() && !value.is_object());
+    let (names, fields): (Vec<_>, Vec<_>) = simple.map(|(name, value)| (name.clone(), plain(value))).unzip();
+    fields_of(&names, &fields, header, reader)
+}
+
+pub(super) fn fields_of(
+    names: &[String],
+    fields: &[String],
+    header: bool,
+    reader: Audience,
+) -> io::Result<String> {
+    let head = header.then(|| names.to_vec());
+    reader.lines(head.into_iter().chain([fields.to_vec()]))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn read(text: &str) -> Vec<Vec<String>> {
+        let mut reader = csv::ReaderBuilder::new().has_headers(false).from_reader(text.as_bytes());
+        reader.records().map(|record| record.unwrap().iter().map(str::to_owned).collect()).collect()
+    }
+
+    #[test]
+    fn formulas_are_text_in_spreadsheets() {
+        for (text, safe) in [
+            ("=1+2", "'=1+2"),
+            ("=cmd|' /C calc'!A0", "'=cmd|' /C calc'!A0"),
+            ("+49 170 1234567", "'+49 170 1234567"),
+            ("-disk full", "'-disk full"),
+            ("@SUM(A1)", "'@SUM(A1)"),
+            ("\t=1", "'\t=1"),
+            (" \n=1", "' \n=1"),
+            ("＝1", "'＝1"),
+            ("-inf", "'-inf"),
+            ("-5", "-5"),
+            ("+1.5", "+1.5"),
+            ("a=1", "a=1"),
+            ("", ""),
+        ] {
+            assert_eq!(Audience::Program.cell(text), text);
+            assert_eq!(Audience::Spreadsheet.cell(text), safe);
+            assert_eq!(Audience::Terminal.cell(text), escape(safe));
+        }
+    }
+
+    proptest! {
+        /// Programs read back what was there; spreadsheets find no formula.
+        #[test]
+        fn cells_are_read_back(rows in prop::collection::vec(prop::collection::vec("[\\PC=+@,\"'\r\n\t\u{1b}\u{202e}-]{0,8}", 3), 1..4)) {
+            let exact = Audience::Program.lines(rows.clone()).unwrap();
+            prop_assert_eq!(read(&exact), rows.clone());
+            for row in read(&Audience::Spreadsheet.lines(rows).unwrap()) {
+                prop_assert!(!row.iter().any(|cell| is_formula(cell)), "{:?}", row);
+            }
+        }
+    }
+}

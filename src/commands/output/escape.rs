@@ -1,0 +1,209 @@
+//! Escapes control characters, so that others' text cannot control the terminal.
+//!
+//! JSON and YAML are escaped in their own syntax, so that programs read the same value.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use pd_base::text::is_control;
+use serde_json::{Map, Value};
+
+/// `text` on one line, with control characters as `\n`, `\x1b` and so on.
+pub fn escape(text: &str) -> String {
+    escape_with(text, |_| false)
+}
+
+/// The same, but line ends and tabs stay. JSON keeps its value: the characters that its writers leave unescaped get
+/// JSON's own escapes.
+pub fn escape_lines(text: &str) -> String {
+    escape_with(text, |c| matches!(c, '\n' | '\t'))
+}
+
+/// Escapes the control characters that JSON allows unescaped; the value stays the same.
+pub fn escape_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for c in json.chars() {
+        // In JSON, characters below space occur only as line ends between values.
+        if c != '\n' && is_control(c) {
+            escaped.push_str(&format!("\\u{:04x}", u32::from(c)));
+        } else {
+            escaped.push(c);
+        }
+    }
+    escaped
+}
+
+/// `value` as YAML without control characters, which reads back as the same value.
+///
+/// # Errors
+/// It is nested too deeply.
+pub(super) fn yaml(value: &Value) -> io::Result<String> {
+    let write = |value: &Value| serde_saphyr::to_string(value).map_err(io::Error::other);
+    let mut marked = BTreeSet::new();
+    collect(value, &mut marked);
+    if marked.is_empty() {
+        return write(value);
+    }
+    // The library leaves these characters unescaped. So each text that has some is replaced by a placeholder that
+    // occurs nowhere in the data, and the placeholder by the text in quotes, as in JSON: YAML reads that, too.
+    let json = value.to_string();
+    let mut name = "marked".to_owned();
+    while json.contains(&name) {
+        name.push('x');
+    }
+    let marked: Vec<&str> = marked.into_iter().collect();
+    let text = write(&replaced(value, &marked, &name))?;
+    let mut parts = text.split(&name);
+    let mut yaml = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (number, rest) = part.split_once('z').unwrap_or_default();
+        let text = number.parse().ok().and_then(|n: usize| marked.get(n)).copied().unwrap_or_default();
+        yaml.push_str(&escape_json(&Value::from(text).to_string()));
+        yaml.push_str(rest);
+    }
+    Ok(yaml)
+}
+
+/// Collects the texts with control characters, including the names of fields.
+fn collect<'v>(value: &'v Value, marked: &mut BTreeSet<&'v str>) {
+    let mut look = |text: &'v str| {
+        if text.contains(|c| c != '\n' && is_control(c)) {
+            marked.insert(text);
+        }
+    };
+    match value {
+        Value::String(text) => look(text),
+        Value::Array(items) => items.iter().for_each(|item| collect(item, marked)),
+        Value::Object(fields) => {
+            fields.keys().for_each(|name| look(name));
+            fields.values().for_each(|value| collect(value, marked));
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
+}
+
+fn replaced(value: &Value, marked: &[&str], name: &str) -> Value {
+    let text = |text: &str| match marked.binary_search(&text) {
+        Ok(n) => format!("{name}{n}z"),
+        Err(_) => text.to_owned(),
+    };
+    match value {
+        Value::String(it) => Value::String(text(it)),
+        Value::Array(items) => items.iter().map(|item| replaced(item, marked, name)).collect(),
+        Value::Object(fields) => {
+            let fields = fields.iter().map(|(key, value)| (text(key), replaced(value, marked, name)));
+            Value::Object(fields.collect::<Map<_, _>>())
+        }
+        other => other.clone(),
+    }
+}
+
+fn escape_with(text: &str, keep: impl Fn(char) -> bool) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            c if keep(c) || !is_control(c) => escaped.push(c),
+            '\n' => escaped.push_str("\\n"),
+            '\r' => escaped.push_str("\\r"),
+            '\t' => escaped.push_str("\\t"),
+            c if u32::from(c) < 0x20 => escaped.push_str(&format!("\\x{:02x}", u32::from(c))),
+            c => escaped.push_str(&format!("\\u{:04x}", u32::from(c))),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn shows_what_would_steer_the_terminal() {
+        for (text, expected) in [
+            ("plain ü 漢", "plain ü 漢"),
+            ("a\x1b[31mb", "a\\x1b[31mb"),
+            ("a\nb\tc\r", "a\\nb\\tc\\r"),
+            ("bell\x07 del\x7f csi\u{9b}", "bell\\x07 del\\u007f csi\\u009b"),
+            ("\u{202e}txt", "\\u202etxt"),
+            ("می\u{200c}خواهم 👩\u{200d}🚒", "می\u{200c}خواهم 👩\u{200d}🚒"),
+        ] {
+            assert_eq!(escape(text), expected);
+        }
+        assert_eq!(escape_lines("a\n\tb\x1b"), "a\n\tb\\x1b");
+    }
+
+    #[test]
+    fn json_keeps_its_value() {
+        let value = serde_json::json!({"a": "x\u{9b}y\u{202e}\x7f\x1b\n"});
+        let text = escape_json(&format!("{value:#}"));
+        assert!(text.is_ascii());
+        assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), value);
+    }
+
+    #[test]
+    fn yaml_keeps_its_value() {
+        for value in [
+            json!("\u{202e}"),
+            json!([{"a\u{200f}": "x\u{9b}: y\u{202e}\x7f\x1b\n", "marked0z": "marked1z", "b": ["\u{2066}\"\\"]}]),
+            json!({"title": "می\u{200c}خواهم", "lines": "a\nb\n"}),
+        ] {
+            let text = yaml(&value).unwrap();
+            assert!(!text.contains(|c| c != '\n' && is_control(c)), "{text:?}");
+            assert_eq!(serde_saphyr::from_str::<Value>(&text).unwrap(), value, "{text}");
+        }
+    }
+
+    /// Values of all kinds, with texts that look like something else in one of the formats.
+    pub(in crate::output) fn values() -> impl Strategy<Value = Value> {
+        let text = prop_oneof![
+            "[ -~]{0,12}",
+            "[\\PCa\"'\\\\,:#&*!|>%@`\n\r\t\u{7}\u{1b}\u{7f}\u{85}\u{9b}\u{200c}\u{200e}\u{2028}\u{202e}\u{feff}=-]{0,12}",
+            prop::sample::select(vec![
+                "null",
+                "~",
+                "yes",
+                "1e3",
+                "0x1f",
+                "-",
+                "---",
+                "2026-01-05",
+                "a: b",
+                " a",
+                "a "
+            ])
+            .prop_map(str::to_owned),
+        ];
+        let leaf = prop_oneof![
+            text.clone().prop_map(Value::from),
+            any::<i64>().prop_map(Value::from),
+            any::<bool>().prop_map(Value::from),
+            Just(Value::Null),
+        ];
+        leaf.prop_recursive(3, 12, 4, move |inner| {
+            prop_oneof![
+                prop::collection::vec(inner.clone(), 0..4).prop_map(Value::from),
+                prop::collection::vec((text.clone(), inner), 0..4)
+                    .prop_map(|fields| Value::Object(fields.into_iter().collect())),
+            ]
+        })
+    }
+
+    proptest! {
+        /// What a program reads back is what was there, and a terminal may show it.
+        #[test]
+        fn programs_read_what_was_written(value in values()) {
+            let json = value.to_string();
+            for text in [escape_json(&json), escape_json(&format!("{value:#}")), escape_lines(&json)] {
+                prop_assert!(!text.contains(|c| c != '\n' && is_control(c)), "{:?}", text);
+                prop_assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), value.clone(), "{}", text);
+            }
+            let text = yaml(&value).unwrap();
+            prop_assert!(!text.contains(|c| c != '\n' && is_control(c)), "{:?}", text);
+            prop_assert_eq!(serde_saphyr::from_str::<Value>(&text).unwrap(), value, "{}", text);
+        }
+    }
+}

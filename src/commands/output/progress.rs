@@ -1,0 +1,92 @@
+//! A progress bar, on a terminal only.
+
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
+
+use indicatif::{ProgressBar, ProgressStyle};
+
+const BAR_TEMPLATE: &str = "{msg} [{wide_bar}] {human_pos}/{human_len} {eta}";
+
+/// Polling interval for work that does not report its progress.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A bar; without a terminal it draws nothing.
+#[derive(Debug)]
+pub struct Bar(ProgressBar);
+
+impl Bar {
+    /// Draws on standard error if that is a terminal and `wanted` is set.
+    pub(super) fn new(wanted: bool) -> Self {
+        let bar = if wanted { ProgressBar::new(0) } else { ProgressBar::hidden() };
+        let style =
+            ProgressStyle::with_template(BAR_TEMPLATE).unwrap_or_else(|_| ProgressStyle::default_bar());
+        Self(bar.with_style(style.progress_chars("=> ")))
+    }
+
+    pub fn show(&self, what: &'static str, done: u64, total: u64) {
+        if self.0.message() != what {
+            self.0.set_message(what);
+            self.0.reset_eta();
+        }
+        self.0.set_length(total);
+        self.0.set_position(done);
+    }
+}
+
+impl Bar {
+    /// Runs `work` and polls its progress by `look`, for work that does not report it.
+    pub fn poll<T>(
+        &self,
+        what: &'static str,
+        look: impl Fn() -> (u64, u64) + Send,
+        work: impl FnOnce() -> T,
+    ) -> T {
+        std::thread::scope(|scope| {
+            let (done, ended) = channel::<()>();
+            scope.spawn(move || {
+                while ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                    let (done, total) = look();
+                    self.show(what, done.min(total), total);
+                }
+            });
+            let came = work();
+            drop(done);
+            came
+        })
+    }
+}
+
+impl Drop for Bar {
+    fn drop(&mut self) {
+        self.0.finish_and_clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_look_is_valid_and_shows_where_it_is() {
+        assert!(ProgressStyle::with_template(BAR_TEMPLATE).is_ok());
+        let bar = Bar::new(false);
+        bar.show("copying", 3, 10);
+        assert_eq!((bar.0.position(), bar.0.length(), bar.0.message().as_str()), (3, Some(10), "copying"));
+    }
+
+    #[test]
+    fn work_that_does_not_tell_is_looked_at() {
+        let bar = Bar::new(false);
+        let came = bar.poll(
+            "copying",
+            || (7, 5),
+            || {
+                for _ in (0..1_000).take_while(|_| bar.0.position() == 0) {
+                    std::thread::sleep(POLL_INTERVAL);
+                }
+                42
+            },
+        );
+        assert_eq!((came, bar.0.position(), bar.0.length()), (42, 5, Some(5)));
+    }
+}

@@ -1,0 +1,257 @@
+//! `pd status`: the server's status.
+
+pub mod buffer;
+mod cluster;
+
+use pd_wire::endpoints;
+use pd_wire::status::{IncidentCounts, Job, Load, Provider, Stage, Status, Store};
+
+use crate::error::Exit;
+use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd status
+  $ pd status -o json
+  $ pd status --jobs";
+
+/// Show server status
+///
+/// Shows whether the server can send pages, the progress of each processing stage, and anything that needs attention.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Show background jobs instead, with their intervals and current status
+    #[arg(long)]
+    jobs: bool,
+}
+
+const JOB_COLUMNS: [Column<Job>; 8] = [
+    column("JOB", |job, at| Cell::new(if at.local { display_name(&job.name) } else { &job.name })),
+    column("EVERY", |job, _| Cell::new(format_seconds(job.every_seconds))),
+    column("ROUNDS", |job, _| Cell::new(job.rounds.to_string())),
+    column("STEPS", |job, _| Cell::new(format!("{} of {}", job.round_steps, job.steps))),
+    column("LAST STEP", |job, at| match &job.last_step_at {
+        Some(iso) => Cell::new(format!("{}, {}", at.show(iso), format_seconds(job.last_step_seconds))),
+        None => Cell::new("none yet").tone(Tone::Faint),
+    }),
+    wide("RESTED", |job, _| Cell::new(format_seconds(job.rest_seconds))),
+    column("NEXT ROUND", |job, at| {
+        Cell::new(job.next_round_at.as_ref().map_or("running".to_owned(), |iso| at.show(iso)))
+    }),
+    shrinking("WAITS FOR", |job, _| waits_for(job)),
+];
+
+fn waits_for(job: &Job) -> Cell {
+    match (&job.failure, &job.waits_for) {
+        (Some(failure), _) => Cell::new(format!("last run failed: {failure}")).tone(Tone::Bad),
+        (None, Some(what)) => Cell::new(what).tone(Tone::Warning),
+        (None, None) => Cell::default(),
+    }
+}
+
+fn format_seconds(seconds: f64) -> String {
+    match seconds {
+        short if short < 1.0 => format!("{:.0} ms", short * 1000.0),
+        middle if middle < 120.0 => format!("{middle:.0} s"),
+        long if long < 7200.0 => format!("{:.0} min", long / 60.0),
+        long => format!("{:.0} h", long / 3600.0),
+    }
+}
+
+/// Exits with 1 if the server is not ready, for scripts.
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let status = client.one(&endpoints::GET_STATUS.call()).await?;
+    let now = session.now();
+    if args.jobs {
+        session.out.list("job", &status.process.jobs, &JOB_COLUMNS, now)?;
+        return Ok(Exit::Ok);
+    }
+    let place = client.target().display_urls();
+    session.out.object("status", &status, |moment| describe(&status, &place, moment), now)?;
+    Ok(if status.process.health.ready { Exit::Ok } else { Exit::Failed })
+}
+
+fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
+    let process = &status.process;
+    let ready = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
+    let mut out = format!(
+        "{} at {place}: {ready}; pd {}, started {}\n",
+        escape(&process.node),
+        escape(&process.version),
+        moment.phrase(&process.started_at),
+    );
+    for reason in &process.health.why_not {
+        out += &format!("  {}\n", Tone::Bad.paint(&escape(reason)));
+    }
+    out += &buffer::describe(process, moment);
+    out += &format_line(status);
+    out += &incident_and_stage_lines(status);
+    out += &load_line(&process.load);
+    for store in &process.stores {
+        let state = match &store.error {
+            None => "ok".to_owned(),
+            // A database outage affects every store, and its cause is already on the second line.
+            Some(error) if process.shares_store() && process.health.why_not.contains(error) => {
+                Tone::Bad.paint("unavailable")
+            }
+            Some(error) => Tone::Bad.paint(&escape(error)),
+        };
+        let nodes = cluster::nodes_line(store, !repeats_risk(store, &process.stores));
+        out += &format!(
+            "store {} at {}: {state}{nodes}\n",
+            escape(display_name(&store.name)),
+            escape(&store.url)
+        );
+    }
+    for provider in &status.providers() {
+        out += &format!("{}\n", provider_line(provider));
+    }
+    for report in &status.processes {
+        out += &cluster::process_lines(report, status, moment);
+    }
+    if let total @ 1.. = status.quarantine.total {
+        out += &format!("{}\n", Tone::Warning.paint(&format!("quarantined inputs: {total}; most recent:")));
+    }
+    for input in &status.quarantine.last {
+        out +=
+            &format!("  {} {}: {}\n", moment.show(&input.at), escape(&input.address), escape(&input.reason));
+    }
+    for hint in &process.hints {
+        out += &format!("{}\n", Tone::Warning.paint(&escape(hint)));
+    }
+    out
+}
+
+fn incident_and_stage_lines(status: &Status) -> String {
+    let process = &status.process;
+    // Even a new installation has an entry, so this server started during an outage or is still starting.
+    let is_loading = process.stages.iter().any(|stage| stage.name == "incidents" && stage.position == 0);
+    if is_loading && !process.health.ready {
+        return "incidents: unknown until the server has loaded its data\n".to_owned();
+    }
+    let IncidentCounts { triggered, acknowledged, held, unreached, resolved, opened } = status.incidents;
+    let held = if held > 0 { format!("{held} held, ") } else { String::new() };
+    let unreached = if unreached > 0 { format!(" ({unreached} unreached)") } else { String::new() };
+    let mut lines = format!(
+        "incidents: {triggered} triggered{unreached}, {acknowledged} acknowledged, {held}{resolved} resolved recently, {opened} in total\n"
+    );
+    for stage in &process.stages {
+        lines += &format!("{}\n", stage_line(stage));
+    }
+    lines
+}
+
+/// The name of a store, a job or a kind of work, without the internal terms that the API uses.
+pub fn display_name(name: &str) -> &str {
+    match name {
+        "doors" => "intake",
+        "consuming" => "processing events",
+        other => other,
+    }
+}
+
+/// Whether an earlier store in the same database has the same risk, which is then reported only there.
+pub fn repeats_risk(store: &Store, all: &[Store]) -> bool {
+    let first =
+        all.iter().find(|other| other.error.is_none() && other.url == store.url && other.risk == store.risk);
+    store.risk.is_some() && first.is_some_and(|first| first.name != store.name)
+}
+
+/// `provider twilio (sms): ok`
+fn provider_line(provider: &Provider) -> String {
+    let state = match (&provider.problem, &provider.todo) {
+        (Some(problem), Some(todo)) => Tone::Bad.paint(&escape(&format!("{problem}; {todo}"))),
+        (Some(problem), None) => Tone::Warning.paint(&escape(problem)),
+        (None, _) => "ok".to_owned(),
+    };
+    if provider.name.eq_ignore_ascii_case(&provider.channel) {
+        return format!("provider {}: {state}", escape(&provider.name));
+    }
+    format!("provider {} ({}): {state}", escape(&provider.name), escape(&provider.channel))
+}
+
+/// The storage format, and what remains of an upgrade. The first release does not report it.
+fn format_line(status: &Status) -> String {
+    match (status.format, upgrade_advice(status)) {
+        (0, _) => String::new(),
+        (used, Some(advice)) => {
+            format!("{}\n", Tone::Warning.paint(&format!("storage format {used}; {}", escape(&advice))))
+        }
+        (used, None) => format!("storage format {used}\n"),
+    }
+}
+
+/// The next step of an unfinished upgrade.
+pub fn upgrade_advice(status: &Status) -> Option<String> {
+    let target = status.target_format();
+    match (status.upgrade_blocker(), status.is_upgrade_pending()) {
+        (Some(blocker), true) => Some(blocker),
+        (Some(blocker), false) => Some(format!("outdated servers have stopped paging; {blocker}")),
+        (None, true) if status.process.shares_store() => {
+            Some(format!("run `pd store upgrade` to enable storage format {target}"))
+        }
+        (None, true) => Some(format!(
+            "storage format {target} will be enabled after a successful backup; run `pd store upgrade` to skip the backup"
+        )),
+        (None, false) => None,
+    }
+}
+
+/// Empty without load.
+fn load_line(load: &Load) -> String {
+    let mut said = Vec::new();
+    if load.waiting > 0 {
+        said.push(format!("{} of {} events waiting to be stored", load.waiting, load.waiting_max));
+    }
+    // A few are always being processed.
+    if load.undone * 4 > load.undone_max {
+        let (undone, most) = (load.undone, load.undone_max);
+        said.push(format!("{undone} of {most} accepted events not yet processed"));
+    }
+    if load.refused > 0 {
+        said.push(format!("{} events rejected so far", load.refused));
+    }
+    if load.dropped > 0 {
+        said.push(format!("{} events dropped after client timeouts", load.dropped));
+    }
+    if let pressure @ ("busy" | "overloaded") = load.pressure.as_str() {
+        said.insert(0, pressure.to_owned());
+    }
+    if said.is_empty() { String::new() } else { format!("load: {}\n", Tone::Warning.paint(&said.join(", "))) }
+}
+
+fn stage_line(stage: &Stage) -> String {
+    let name = escape(&stage.name);
+    if let Some(reason) = &stage.stopped {
+        return format!("stage {name}: {}", Tone::Bad.paint(&format!("stopped: {}", escape(reason))));
+    }
+    let role = if stage.working { "active" } else { "standby" };
+    let oldest = stage.oldest_undone_seconds;
+    let backlog = match (oldest > 0.0, stage.backlog) {
+        (false, _) => "up to date".to_owned(),
+        // Timers and the inputs of another server are not counted.
+        (true, 0) => format!("oldest pending {oldest:.1}s"),
+        (true, count) => format!("{count} pending, oldest {oldest:.1}s"),
+    };
+    format!("stage {name}: {role} at position {}, {backlog}", stage.position)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_that_has_not_loaded_its_data_does_not_report_zero_incidents() {
+        let mut status = Status::default();
+        status.process.stages.push(Stage { name: "incidents".to_owned(), ..Stage::default() });
+        assert_eq!(
+            incident_and_stage_lines(&status),
+            "incidents: unknown until the server has loaded its data\n"
+        );
+        status.process.stages[0].position = 1;
+        assert!(incident_and_stage_lines(&status).starts_with("incidents: 0 triggered"));
+    }
+}

@@ -1,0 +1,196 @@
+//! `pd exec`: runs a command and reports it to a heartbeat.
+
+use std::ffi::OsString;
+use std::io::IsTerminal as _;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use pd_base::clock::within;
+use pd_base::time::Timestamp;
+use rustix::process::{Pid, Signal};
+use serde_json::{Value, json};
+use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::child;
+use crate::error::Exit;
+use crate::incidents::trigger::{self, DeliveryArgs};
+use crate::output::escape;
+use crate::session::Session;
+use crate::time_args::length;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd exec --heartbeat 0123456789abcdef0123456789abcdef -- /usr/local/bin/backup --all
+  $ pd exec --heartbeat 0123456789abcdef0123456789abcdef --limit 1h -- make nightly";
+
+/// A shell's exit codes for a command that it cannot find or cannot run.
+const NOT_FOUND: u8 = 127;
+const NOT_RUN: u8 = 126;
+/// Time between SIGTERM and SIGKILL for a command that has reached its limit.
+const KILL_DELAY: Duration = Duration::from_secs(10);
+
+/// Run a command and report the result to a heartbeat
+///
+/// The command inherits standard input, output and error, and signals are forwarded to it. `pd` exits with the
+/// command's exit code, or 128 plus the signal number if it was killed by a signal. Pings are queued locally while the
+/// server is unreachable.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub struct Args {
+    /// Heartbeat key, as shown by `pd heartbeat list -o wide`
+    #[arg(long, value_name = "KEY", value_parser = key, env = "PD_HEARTBEAT", hide_env_values = true)]
+    heartbeat: String,
+    /// Stop the command after this long (SIGTERM, then SIGKILL after 10 seconds)
+    #[arg(long, value_name = "DURATION", value_parser = length)]
+    limit: Option<Duration>,
+    /// Do not queue pings while the server is unreachable
+    #[arg(long)]
+    no_spool: bool,
+    /// Queue pings without starting a background process to send them [env: PD_NO_BACKGROUND]
+    #[arg(long, conflicts_with = "no_spool")]
+    no_background: bool,
+    /// Command and its arguments
+    #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+    command: Vec<OsString>,
+}
+
+fn key(text: &str) -> Result<String, String> {
+    let fine = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    if fine {
+        Ok(text.to_owned())
+    } else {
+        Err("expected a heartbeat key (32 letters and digits)".to_owned())
+    }
+}
+
+/// Ctrl-C is left to the command.
+pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?;
+    runtime.block_on(run_within(session, args))
+}
+
+async fn run_within(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let started = session.now();
+    let shown = args.command.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
+    let mut command = Command::new(&args.command[0]);
+    command.args(&args.command[1..]);
+    let mut child = match command.spawn() {
+        Ok(child) => child,
+        Err(error) => {
+            let status = if error.kind() == std::io::ErrorKind::NotFound { NOT_FOUND } else { NOT_RUN };
+            let detail = format!("{shown}: cannot start: {error}");
+            session.out.warn(&escape(&detail));
+            let at = session.now();
+            send_ping(session, &args, ping(&args.heartbeat, "exit", Some(status), at, &detail)).await;
+            return Ok(Exit::Child(status));
+        }
+    };
+    let clock = session.clock().clone();
+    let begin = ping(&args.heartbeat, "start", None, started, &shown);
+    // The command does not wait for the server.
+    let (ended, ()) =
+        tokio::join!(wait_for_child(&mut child, args.limit, &*clock), send_ping(session, &args, begin));
+    let (status, late) = ended.context("failed to wait for the child process")?;
+    let code = code(status);
+    let at = session.now();
+    let took = at.since(started).as_secs();
+    let why = if late { "timed out and was stopped" } else { "exited" };
+    let detail = format!("{shown}: {why} with status {code} after {took}s");
+    send_ping(session, &args, ping(&args.heartbeat, "exit", Some(code), at, &detail)).await;
+    Ok(Exit::Child(code))
+}
+
+/// A ping, as it is sent and queued.
+fn ping(key: &str, kind: &str, status: Option<u8>, at: Timestamp, detail: &str) -> Value {
+    json!({
+        "heartbeat": key,
+        "event_action": format!("ping {kind}"),
+        "dedup_key": format!("heartbeat {}…", &key[..4]),
+        "path": status.map_or_else(|| kind.to_owned(), |status| status.to_string()),
+        "at": at.to_iso_millis(),
+        "detail": detail,
+    })
+}
+
+/// Sends or queues a ping. Errors do not change the command's exit code.
+async fn send_ping(session: &mut Session, args: &Args, ping: Value) {
+    let delivery =
+        DeliveryArgs { routing_key: None, no_spool: args.no_spool, no_background: args.no_background };
+    let sent = match session.client_for_events() {
+        Ok(client) => trigger::send_or_spool(session, &client, ping, &delivery).await.map(drop),
+        Err(error) => Err(error),
+    };
+    if let Err(error) = sent {
+        session.out.warn(&escape(&format!("cannot ping the heartbeat: {error:#}")));
+    }
+}
+
+/// Waits for the command and forwards signals to it; also returns whether the limit was reached.
+async fn wait_for_child(
+    child: &mut Child,
+    limit: Option<Duration>,
+    clock: &dyn pd_base::clock::Clock,
+) -> std::io::Result<(ExitStatus, bool)> {
+    let pid = child::pid(child);
+    let forward = forward_signals(pid);
+    tokio::pin!(forward);
+    let ended = async {
+        tokio::select! {
+            biased;
+            ended = child.wait() => ended,
+            error = &mut forward => Err(error),
+        }
+    };
+    let Some(limit) = limit else { return Ok((ended.await?, false)) };
+    if let Some(ended) = within(clock, limit, ended).await {
+        return Ok((ended?, false));
+    }
+    child::send(pid, Signal::TERM);
+    if let Some(ended) = within(clock, KILL_DELAY, child.wait()).await {
+        return Ok((ended?, true));
+    }
+    child.start_kill()?;
+    Ok((child.wait().await?, true))
+}
+
+/// Forwards signals for ever; returns only if it cannot listen. Signals of a terminal's keys reach the command from the
+/// terminal itself.
+async fn forward_signals(pid: Option<Pid>) -> std::io::Error {
+    let listen = || -> std::io::Result<_> {
+        Ok((
+            signal(SignalKind::terminate())?,
+            signal(SignalKind::hangup())?,
+            signal(SignalKind::interrupt())?,
+            signal(SignalKind::quit())?,
+            signal(SignalKind::user_defined1())?,
+            signal(SignalKind::user_defined2())?,
+        ))
+    };
+    let (mut term, mut hup, mut int, mut quit, mut usr1, mut usr2) = match listen() {
+        Ok(signals) => signals,
+        Err(error) => return error,
+    };
+    let keys = std::io::stdin().is_terminal();
+    loop {
+        tokio::select! {
+            biased;
+            _ = term.recv() => child::send(pid, Signal::TERM),
+            _ = hup.recv() => child::send(pid, Signal::HUP),
+            _ = int.recv() => if !keys { child::send(pid, Signal::INT) },
+            _ = quit.recv() => if !keys { child::send(pid, Signal::QUIT) },
+            _ = usr1.recv() => child::send(pid, Signal::USR1),
+            _ = usr2.recv() => child::send(pid, Signal::USR2),
+        }
+    }
+}
+
+fn code(status: ExitStatus) -> u8 {
+    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal)).unwrap_or(1);
+    u8::try_from(code).unwrap_or(u8::MAX)
+}

@@ -1,0 +1,131 @@
+//! `pd forward`: passes the alerts of a service on to another system.
+
+use std::path::PathBuf;
+
+use pd_base::kind::Kind;
+use pd_wire::configuration::Configuration;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::forward::{Forward, ForwardSettings};
+use pd_wire::rest::service::Service;
+
+use crate::configuration::apply;
+use crate::dry_run::DryRun;
+use crate::edit;
+use crate::error::Exit;
+use crate::input::file_or_stdin;
+use crate::lookup;
+use crate::object::{Name, NamePart, Object, Removal, takes, with_field};
+use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd forward create shop pagerduty --key-file routing-key.txt
+  $ pd forward create shop opsgenie https://api.eu.opsgenie.com --key-file key.txt
+  $ pd forward create shop alertmanager http://alertmanager:9093";
+
+/// Forward alerts to another system
+///
+/// During a migration, both systems receive every alert. Acknowledging or resolving an incident here does the same in
+/// the other system.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    /// List forwarding destinations with their backlogs and errors
+    #[command(after_long_help = "Examples:\n  $ pd forward list")]
+    List(NamePart),
+    /// Show a forward with its backlog and last error
+    #[command(after_long_help = "Examples:\n  $ pd forward show shop-pagerduty")]
+    #[command(mut_arg("name", takes(Kind::Forward)))]
+    Show(Name),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Forward>>),
+    /// Delete a forward and its queued events
+    #[command(
+        after_long_help = "Examples:\n  $ pd forward delete shop-pagerduty",
+        mut_arg("name", takes(Kind::Forward))
+    )]
+    Delete(Removal),
+}
+
+/// Start forwarding a service's alerts
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Service name or ID
+    #[arg(value_name = "SERVICE")]
+    service: String,
+    /// Destination type; `url` receives events in PagerDuty Events API v2 format
+    #[arg(value_parser = ["pagerduty", "opsgenie", "alertmanager", "url"], ignore_case = true)]
+    to: String,
+    /// Destination URL [default for PagerDuty and Opsgenie: the US region]
+    #[arg(value_name = "URL", required_if_eq_any = [("to", "alertmanager"), ("to", "url")])]
+    address: Option<String>,
+    /// File containing the destination's integration key or a bearer token; `-` reads standard input
+    #[arg(long, value_name = "FILE", required_if_eq_any = [("to", "pagerduty"), ("to", "opsgenie")])]
+    key_file: Option<PathBuf>,
+    /// Name [default: SERVICE-TO]
+    #[arg(long)]
+    name: Option<String>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+const COLUMNS: [Column<Forward>; 9] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    shrinking("SERVICE", |it, _| Cell::new(it.service.name())),
+    column("TO", |it, _| Cell::new(&it.to)),
+    column("SENT", |it, _| Cell::new(it.sent.to_string())),
+    column("WAITING", |it, _| Cell::new(it.waiting.to_string())),
+    column("SKIPPED", |it, _| Cell::new(it.skipped.to_string())),
+    shrinking("PROBLEM", |it, _| Cell::optional(&it.problem).tone(Tone::Bad)),
+    wide("URL", |it, _| Cell::new(&it.url)),
+    wide("ID", |it, _| Cell::new(&it.head.id)),
+];
+
+const FORWARDS: Object<Forward> = Object::new(Kind::Forward, &COLUMNS);
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Change(command) => command.run(session).await,
+        Command::Create(args) => create(session, args).await,
+        Command::Show(args) => FORWARDS.show_columns(session, &args).await,
+        Command::List(args) => FORWARDS.list(session, args).await,
+        Command::Delete(args) => {
+            let what =
+                |it: &Forward| format!("the forward {} (queued events: {})", escape(&it.name), it.waiting);
+            let Some(gone) = FORWARDS.remove(session, &args, |it| format!("delete {}", what(it))).await?
+            else {
+                return Ok(Exit::Ok);
+            };
+            FORWARDS.print(session, &gone, |_| format!("deleted {}", what(&gone)))
+        }
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let (client, key) = (session.client().await?, args.key_file.as_deref().map(file_or_stdin).transpose()?);
+    let service = lookup::find_as::<Service>(&client, Kind::Service, &args.service).await?.into_inner().name;
+    let name = args.name.unwrap_or_else(|| format!("{service}-{}", args.to.to_lowercase()));
+    let new = ForwardSettings { name: name.clone(), service, to: args.to, url: args.address, key: None };
+    let what = format!("create the forward {}", escape(&name));
+    // Programs get the URL even if it is null.
+    if let Some(exit) = args.dry.report(session, "forward", &with_field(&new, "url", &new.url), &what)? {
+        apply::print_lines(session, &Configuration { forwards: Some(vec![new]), ..Default::default() })?;
+        return Ok(exit);
+    }
+    let made = client.submit(endpoints::CREATE_FORWARD.send(One(ForwardSettings { key, ..new }))).await?;
+    if let Some(problem) = &made.problem {
+        session.out.warn(&format!("events cannot be forwarded yet: {}", escape(problem)));
+    }
+    FORWARDS.print(session, &made, |_| {
+        format!("created {}; run `pd forward list` to check delivery", escape(&made.name))
+    })
+}

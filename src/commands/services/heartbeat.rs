@@ -1,0 +1,193 @@
+//! `pd heartbeat`: manages heartbeats, which expect regular pings.
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::heartbeat::{Heartbeat, HeartbeatUpdate};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::{endpoints, param};
+
+use crate::dry_run::DryRun;
+use crate::edit;
+use crate::error::Exit;
+use crate::incidents::view::time_cell;
+use crate::lookup;
+use crate::object::{Name, Object, Removal, takes};
+use crate::output::{Cell, Column, Fit, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+use crate::time_args::{ZoneArgs, length};
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd heartbeat create 'nightly backup' --service database --period 1d --grace 2h --max-runtime 1h
+  $ pd heartbeat create collector --service monitoring --period 1m -q
+  $ pd heartbeat create export --service shop --cron '0 6-23 * * *' --zone Europe/Berlin
+
+In a crontab (the command's output and exit code are passed through):
+  0 3 * * *  pd exec --heartbeat KEY -- /usr/local/bin/backup
+Or without `pd`:  curl -fsS -m 10 --retry 5 https://pd.example.com/heartbeat/KEY
+  Append /start when the job starts, /fail if it fails, or /STATUS for its exit code. A request body is stored as details.";
+
+const DELETE_EXAMPLES: &str = "\
+Examples:
+  $ pd heartbeat delete 'nightly backup'
+  $ pd heartbeat delete P1A2B3C";
+
+/// Manage heartbeats
+///
+/// A heartbeat opens an incident when an expected ping is missed.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// Create a heartbeat
+///
+/// Monitoring starts with the first ping. A missed ping opens an incident on the service, and the next ping resolves
+/// it. If pd was down when a ping was due, the deadline is extended.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Name of the heartbeat
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// Service to open incidents on, by name or ID
+    #[arg(long, value_name = "SERVICE")]
+    service: String,
+    /// Expected interval between pings
+    #[arg(long, value_name = "DURATION", value_parser = length, required_unless_present = "cron", conflicts_with_all = ["cron", "zone"])]
+    period: Option<Duration>,
+    /// Cron expression for the job's schedule, instead of a period
+    #[arg(long, value_name = "EXPRESSION")]
+    cron: Option<String>,
+    #[command(flatten)]
+    zone: ZoneArgs,
+    /// Grace period for late pings [default: 10% of the period, at least 1m; 5m with --cron]
+    #[arg(long, value_name = "DURATION", value_parser = length)]
+    grace: Option<Duration>,
+    /// Maximum duration of a run, from the `start` ping [default: unlimited]
+    #[arg(long, value_name = "DURATION", value_parser = length)]
+    max_runtime: Option<Duration>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// List heartbeats, sorted by name
+#[derive(Debug, clap::Args)]
+#[command(
+    after_long_help = "Examples:\n  $ pd heartbeat list\n  $ pd heartbeat list --service database -o wide"
+)]
+struct List {
+    /// Filter by service name or ID
+    #[arg(long, value_name = "SERVICE")]
+    service: Option<String>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    List(List),
+    /// Show a heartbeat with its status and ping URL
+    #[command(after_long_help = "Examples:\n  $ pd heartbeat show backup")]
+    #[command(mut_arg("name", takes(Kind::Heartbeat)))]
+    Show(Name),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Heartbeat>>),
+    /// Delete a heartbeat and resolve its incident
+    #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Heartbeat)))]
+    Delete(Removal),
+}
+
+const COLUMNS: [Column<Heartbeat>; 8] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("STATUS", |it, _| status(it)),
+    column("LAST PING", |it, at| {
+        it.last_ping.as_ref().map(|ping| Cell::new(at.show(&ping.at))).unwrap_or_default()
+    }),
+    column("DUE", |it, at| time_cell(&it.due_at, at)),
+    column("SERVICE", |it, _| Cell::new(it.service.name())),
+    wide("PERIOD", |it, _| Cell::new(it.cron.clone().unwrap_or_else(|| format!("{}s", it.period)))),
+    wide("ID", |it, _| Cell::new(&it.head.id)),
+    Column { fit: Fit::Shrinks, ..wide("URL", |it, _| Cell::new(&it.url)) },
+];
+
+const HEARTBEATS: Object<Heartbeat> = Object::new(Kind::Heartbeat, &COLUMNS);
+
+fn status(heartbeat: &Heartbeat) -> Cell {
+    let status = heartbeat.status.as_str();
+    let tone = match status {
+        "up" => Tone::Good,
+        "running" => Tone::Warning,
+        "missed" | "failed" => Tone::Bad,
+        "paused" => Tone::Faint,
+        _ => Tone::Plain,
+    };
+    Cell::new(status).tone(tone)
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Change(command) => command.run(session).await,
+        Command::Create(args) => create(session, args).await,
+        Command::Show(args) => HEARTBEATS.show_columns(session, &args).await,
+        Command::List(args) => list(session, args).await,
+        Command::Delete(args) => delete(session, &args).await,
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let service = lookup::id(&client, Kind::Service, &args.service).await?;
+    let what = format!("create the heartbeat {}", escape(&args.name));
+    let time_zone = match args.cron {
+        Some(_) => Some(args.zone.clock(session.now())?.zone_name()?.to_owned()),
+        None => None,
+    };
+    let new = HeartbeatUpdate {
+        name: Some(args.name),
+        service: Some(ReferenceInput::new(Kind::Service, service)),
+        period: args.period.map(|period| period.as_secs()),
+        grace: args.grace.map(|grace| grace.as_secs()),
+        max_runtime: args.max_runtime.map(|limit| Some(limit.as_secs())),
+        paused: None,
+        cron: args.cron,
+        time_zone,
+    };
+    if let Some(exit) = args.dry.report(session, "heartbeat", &new, &what)? {
+        return Ok(exit);
+    }
+    let made = client.submit(endpoints::CREATE_HEARTBEAT.send(One(new))).await?;
+    HEARTBEATS.print(session, &made, |_| escape(&made.url))?;
+    if session.out.is_text() && !session.out.is_quiet() {
+        session.out.note(&format!(
+            "monitoring starts with the first ping: `pd exec --heartbeat {} -- COMMAND`",
+            escape(&made.key)
+        ));
+    }
+    Ok(Exit::Ok)
+}
+
+async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let mut request = endpoints::LIST_HEARTBEATS.call();
+    if let Some(service) = &args.service {
+        request = request.with(param::SERVICE_IDS, lookup::id(&client, Kind::Service, service).await?);
+    }
+    HEARTBEATS.print_list(session, &client, &request).await
+}
+
+async fn delete(session: &mut Session, args: &Removal) -> anyhow::Result<Exit> {
+    // Its open incident is resolved, too.
+    let is_ill = |it: &Heartbeat| matches!(it.status.as_str(), "missed" | "failed");
+    let what = |it: &Heartbeat| {
+        let resolved = if is_ill(it) { " and resolve its incident" } else { "" };
+        format!("delete the heartbeat {}{resolved}", escape(&it.name))
+    };
+    if let Some(gone) = HEARTBEATS.remove(session, args, what).await? {
+        let resolved = if is_ill(&gone) { " and resolved its incident" } else { "" };
+        session.out.note(&format!("deleted {}{resolved}", escape(&gone.name)));
+    }
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,62 @@
+//! `pd ingest mail`: passes on a mail that a mail server pipes into it.
+
+use std::io::BufRead as _;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use pd_senders::mail::Collector;
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::integration::IncomingMail;
+
+use crate::error::Exit;
+use crate::session::Session;
+
+/// Receive email from a mail server
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Mail(Mail),
+}
+
+/// Deliver an email from standard input to its integration
+///
+/// Exits with code 0 once the email is stored, 65 if it is permanently rejected, and 75 if the mail server should
+/// retry.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ cat message | pd ingest mail --to db@pd.example.com")]
+struct Mail {
+    /// Recipient address, instead of the recipients in the email headers
+    #[arg(long, value_name = "ADDRESS")]
+    to: Vec<String>,
+    /// Envelope sender; empty for a bounce
+    #[arg(long, value_name = "ADDRESS")]
+    sender: Option<String>,
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let Command::Mail(mail) = args.command;
+    let Err(error) = send(session, mail).await else { return Ok(Exit::Ok) };
+    session.report_error(&error);
+    // A wrong token or URL can be mended while the mail waits in the queue.
+    let is_final = matches!(error.downcast_ref(), Some(pd_client::Error::Refused { status: 400, .. }));
+    Ok(if is_final { Exit::MailRefused } else { Exit::MailDeferred })
+}
+
+async fn send(session: &mut Session, args: Mail) -> anyhow::Result<()> {
+    let (mut input, mut kept) = (std::io::stdin().lock(), Collector::default());
+    while let bytes @ [_, ..] = input.fill_buf()? {
+        let length = bytes.len();
+        kept.push(bytes);
+        input.consume(length);
+    }
+    let mail =
+        IncomingMail { from: args.sender, to: args.to, message: BASE64_STANDARD.encode(kept.finish()) };
+    let request = endpoints::SEND_EMAIL.send(One(mail));
+    session.client_for_events()?.call(&request).await?;
+    Ok(())
+}

@@ -1,0 +1,377 @@
+//! `pd integration`: connects senders to services.
+
+mod trial;
+mod watch;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use pd_base::encoding::shell_quote;
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
+use pd_base::kind::Kind;
+use pd_client::names::{self, NameMatch};
+use pd_client::{Client, Typed};
+use pd_wire::endpoint::Call;
+use pd_wire::endpoints;
+use pd_wire::param;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::integration::{Instructions, Integration, IntegrationUpdate, KeyReplacement};
+use pd_wire::rest::service::Service;
+use serde_json::json;
+
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::input::file_or_stdin;
+use crate::lookup;
+use crate::object::with_field;
+use crate::output::{Cell, Column, column, escape, escape_lines, shrinking, wide};
+use crate::session::Session;
+use crate::time_args;
+
+const KIND: &str = "integration";
+const ADD_EXAMPLES: &str = "\
+Examples:
+  $ pd integration add shop alertmanager
+  $ pd integration add shop email --address shop@pd.example.com
+  $ pd integration add shop github --secret-file secret.txt
+  $ pd integration add shop webhook --settings azure-monitor.toml";
+
+const ROTATE_EXAMPLES: &str = "\
+Examples:
+  $ pd integration rotate-key shop alertmanager
+
+  If the key has leaked:
+  $ pd integration rotate-key shop alertmanager --overlap none";
+
+/// Connect monitoring tools and other alert sources
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Add(Add),
+    /// List integrations
+    #[command(after_long_help = "Examples:\n  $ pd integration list shop")]
+    List {
+        /// Filter by service
+        #[arg(value_name = "SERVICE")]
+        service: Option<String>,
+    },
+    /// Show an integration's setup instructions
+    #[command(after_long_help = "Examples:\n  $ pd integration show shop alertmanager")]
+    Show(Named),
+    /// Update an integration
+    #[command(after_long_help = "Examples:\n  $ pd integration set shop sentry --secret-file secret.txt")]
+    Set {
+        #[command(flatten)]
+        named: Named,
+        #[command(flatten)]
+        fields: Fields,
+    },
+    /// Rotate an integration's key
+    ///
+    /// The old key keeps working during the overlap period, so you can update alert sources one at a time. Both keys
+    /// refer to the same open alerts.
+    #[command(after_long_help = ROTATE_EXAMPLES)]
+    RotateKey {
+        #[command(flatten)]
+        named: Named,
+        /// How long the old key remains valid, or `none`
+        #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = overlap)]
+        overlap: Duration,
+        #[command(flatten)]
+        dry: DryRun,
+    },
+    /// Delete an integration; its key and address stop working
+    #[command(after_long_help = "Examples:\n  $ pd integration delete shop zabbix --yes")]
+    Delete {
+        #[command(flatten)]
+        named: Named,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+        #[command(flatten)]
+        dry: DryRun,
+    },
+    Test(trial::Args),
+    Watch(watch::Args),
+}
+
+/// Add an integration and show its setup instructions
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = ADD_EXAMPLES)]
+struct Add {
+    /// Service name or ID
+    #[arg(value_name = "SERVICE")]
+    service: String,
+    /// Type of alert source
+    #[arg(value_parser = KindParser)]
+    kind: IntegrationKind,
+    /// Use an existing key instead of generating one
+    #[arg(long)]
+    key: Option<String>,
+    #[command(flatten)]
+    fields: Fields,
+}
+
+/// Offers the kinds in the help and for completion, and takes their other spellings, too.
+#[derive(Clone)]
+struct KindParser;
+
+impl clap::builder::TypedValueParser for KindParser {
+    type Value = IntegrationKind;
+
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        arg: Option<&clap::Arg>,
+        value: &std::ffi::OsStr,
+    ) -> Result<Self::Value, clap::Error> {
+        str::parse::<IntegrationKind>.parse_ref(command, arg, value)
+    }
+
+    fn possible_values(&self) -> Option<Box<dyn Iterator<Item = clap::builder::PossibleValue>>> {
+        Some(Box::new(<IntegrationKind as strum::VariantArray>::VARIANTS.iter().map(|it| it.name().into())))
+    }
+}
+
+#[derive(Debug, clap::Args)]
+struct Named {
+    /// Service name or ID
+    #[arg(value_name = "SERVICE")]
+    service: String,
+    /// Integration name or ID
+    integration: String,
+}
+
+#[derive(Debug, clap::Args)]
+struct Fields {
+    /// Name shown in timelines
+    #[arg(long)]
+    name: Option<String>,
+    /// Inbound email address
+    #[arg(long)]
+    address: Option<String>,
+    /// TOML file with templates or email rules
+    #[arg(long, value_name = "FILE")]
+    settings: Option<PathBuf>,
+    /// File containing the secret used to sign requests
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Remove the secret and accept unsigned requests
+    #[arg(long, conflicts_with = "secret_file")]
+    no_secret: bool,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+const COLUMNS: [Column<Integration>; 6] = [
+    shrinking("SERVICE", |it, _| Cell::new(it.service.name())),
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("KIND", |it, _| Cell::new(kind_of(it).name())),
+    shrinking("ADDRESS", |it, _| Cell::optional(&it.settings.integration_email)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("KEY", |it, _| Cell::new(&it.integration_key)),
+];
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Test(args) => trial::run(session, args).await,
+        Command::Watch(args) => watch::run(session, args).await,
+        Command::Add(Add { service, kind, key, fields }) => {
+            let client = session.client().await?;
+            let service = lookup::id(&client, Kind::Service, &service).await?;
+            let mut new =
+                IntegrationUpdate { kind: Some(kind.type_name().to_owned()), key, ..fields.read()? };
+            new.name.get_or_insert_with(|| kind.name().to_owned());
+            save(
+                session,
+                &client,
+                |new| endpoints::CREATE_INTEGRATION.send_to(&service, new),
+                new,
+                fields.dry,
+            )
+            .await
+        }
+        Command::Set { named, fields } => {
+            let client = session.client().await?;
+            let old = find(&client, &named).await?;
+            let call = |update| endpoints::UPDATE_INTEGRATION.send_to(ids_of(&old), update);
+            save(session, &client, call, fields.read()?, fields.dry).await
+        }
+        Command::List { service } => {
+            let found = all(&session.client().await?, service.as_deref()).await?;
+            session.list(
+                KIND,
+                &found,
+                &COLUMNS,
+                "no integrations; run `pd integration add` to connect an alert source",
+            )
+        }
+        Command::Show(named) => {
+            let client = session.client().await?;
+            show(session, &client, find(&client, &named).await?).await
+        }
+        Command::RotateKey { named, overlap, dry } => rotate_key(session, &named, overlap, dry).await,
+        Command::Delete { named, yes, dry } => delete(session, &named, yes, dry).await,
+    }
+}
+
+impl Fields {
+    fn read(&self) -> anyhow::Result<IntegrationUpdate> {
+        let mut settings = self.settings.as_deref().map(read_settings).transpose()?.unwrap_or_default();
+        settings.integration_email = self.address.clone().or(settings.integration_email);
+        let secret = self.secret_file.as_deref().map(file_or_stdin).transpose()?;
+        if secret.as_ref().is_some_and(|it| it.trim().is_empty()) {
+            anyhow::bail!(CliError::usage(
+                "the secret file is empty",
+                "add the secret to the file, or pass --no-secret"
+            ));
+        }
+        let secret = secret.or_else(|| self.no_secret.then(String::new));
+        Ok(IntegrationUpdate { name: self.name.clone(), settings, secret, ..IntegrationUpdate::default() })
+    }
+}
+
+fn read_settings(path: &Path) -> anyhow::Result<Settings> {
+    let invalid = |error| {
+        CliError::usage(
+            format!("{}: {error}", path.display()),
+            "see the guide for this kind of integration in docs/guides/integrations/",
+        )
+    };
+    Ok(toml::from_str(&file_or_stdin(path)?).map_err(invalid)?)
+}
+
+fn kind_of(it: &Integration) -> IntegrationKind {
+    IntegrationKind::of_type(&it.head.kind)
+}
+
+fn ids_of(integration: &Integration) -> (&str, &str) {
+    (&integration.service.id, &integration.head.id)
+}
+
+fn title(it: &Integration) -> String {
+    escape(&format!("{} on {}", &it.name, it.service.name()))
+}
+
+async fn all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed<Integration>>> {
+    let services: Vec<Typed<Service>> = match service {
+        Some(name) => {
+            let id = lookup::id(client, Kind::Service, name).await?;
+            vec![client.one(&endpoints::GET_SERVICE.call_at(&id).with(param::INCLUDE, "integrations")).await?]
+        }
+        None => client.all(&endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations")).await?,
+    };
+    Ok(services.iter().map(Typed::embedded).collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integration>> {
+    let (all, name) = (all(client, Some(&named.service)).await?, escape(&named.integration));
+    let hint =
+        format!("run `pd integration list {}` to see names and IDs", escape(&shell_quote(&named.service)));
+    match names::find(&all, &named.integration) {
+        NameMatch::Exact(it) => Ok(it.clone()),
+        NameMatch::Ambiguous(_) => {
+            Err(CliError::usage(format!("several integrations match `{name}`"), hint).into())
+        }
+        NameMatch::Partial(_) | NameMatch::NoMatch => {
+            Err(CliError::not_found(format!("integration `{name}` not found on this service"), hint).into())
+        }
+    }
+}
+
+async fn save(
+    session: &mut Session,
+    client: &Client,
+    call: impl FnOnce(One<IntegrationUpdate>) -> Call<One<Integration>>,
+    update: IntegrationUpdate,
+    dry: DryRun,
+) -> anyhow::Result<Exit> {
+    let shown = json!(IntegrationUpdate { secret: None, ..update.clone() });
+    if let Some(exit) = dry.report(
+        session,
+        KIND,
+        &shown,
+        &format!("save the integration with {}", escape(&shown.to_string())),
+    )? {
+        return Ok(exit);
+    }
+    let saved = client.submit(call(One(update))).await?;
+    show(session, client, saved).await
+}
+
+async fn show(session: &mut Session, client: &Client, it: Typed<Integration>) -> anyhow::Result<Exit> {
+    let request = endpoints::GET_INSTRUCTIONS.call_at(ids_of(&it));
+    let instructions = client.one::<Instructions>(&request).await?;
+    let signing = match (kind_of(&it).can_sign(), it.signed) {
+        (false, _) => String::new(),
+        (true, true) => {
+            "Only signed requests are accepted. Configure the same secret in the alert source.\n".to_owned()
+        }
+        (true, false) => {
+            let [service, name] = [it.service.name(), &it.name].map(|name| escape(&shell_quote(name)));
+            format!(
+                "To accept only signed requests: pd integration set {service} {name} --secret-file FILE\n"
+            )
+        }
+    };
+    let overlap = it
+        .former_key_until
+        .as_ref()
+        .map(|until| format!("The previous key is valid until {}.\n", escape(until)));
+    let overlap = overlap.unwrap_or_default();
+    let (steps, now) = (escape_lines(&instructions.text), session.now());
+    let said = format!(
+        "Integration {}\n\n{steps}\n\n{overlap}{signing}To watch incoming events: pd integration watch",
+        title(&it)
+    );
+    session.out.object(KIND, &with_field(&it, "instructions", &instructions.text), |_| said, now)?;
+    Ok(Exit::Ok)
+}
+
+fn overlap(typed: &str) -> Result<Duration, String> {
+    match &*typed.trim().to_lowercase() {
+        "none" | "0" | "0s" => Ok(Duration::ZERO),
+        _ => time_args::length(typed),
+    }
+}
+
+async fn rotate_key(
+    session: &mut Session,
+    named: &Named,
+    overlap: Duration,
+    dry: DryRun,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let old = find(&client, named).await?;
+    if let Some(exit) = dry.report(session, KIND, &old, &format!("rotate the key for {}", title(&old)))? {
+        return Ok(exit);
+    }
+    let wanted = One(KeyReplacement { overlap_seconds: overlap.as_secs() });
+    let new = client.submit(endpoints::REPLACE_ROUTING_KEY.send_to(ids_of(&old), wanted)).await?;
+    if new.former_key_until.is_none() {
+        session.out.note("the old key is no longer valid");
+    }
+    show(session, &client, new).await
+}
+
+async fn delete(session: &mut Session, named: &Named, yes: bool, dry: DryRun) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let it = find(&client, named).await?;
+    let what = format!("delete the integration {}", title(&it));
+    if let Some(exit) = dry.report(session, KIND, &it, &what)? {
+        return Ok(exit);
+    }
+    if !(yes || session.out.can_prompt() && session.out.confirm(&format!("{what}?"))?) {
+        anyhow::bail!(CliError::usage("nothing was deleted", "confirm with --yes"));
+    }
+    client.execute(endpoints::DELETE_INTEGRATION.call_at(ids_of(&it))).await?;
+    let now = session.now();
+    session.out.object(KIND, &it, |_| format!("deleted {}", title(&it)), now)?;
+    Ok(Exit::Ok)
+}

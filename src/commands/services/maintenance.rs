@@ -1,0 +1,317 @@
+//! `pd maintenance`: maintenance windows.
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_client::Typed;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::maintenance_window::{MaintenanceWindow, Recurrence, WindowUpdate};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::{endpoints, param};
+
+use super::condition;
+use crate::dry_run::DryRun;
+use crate::edit;
+use crate::error::{CliError, Exit};
+use crate::incidents::still_paging;
+use crate::incidents::view::names;
+use crate::lookup;
+use crate::object::{Ending, Name, Object, Removal, takes};
+use crate::output::{Cell, Column, Tone, column, escape, shrinking};
+use crate::session::Session;
+use crate::time_args::{self, WallClock, ZoneArgs, length};
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd maintenance create 'database upgrade' --service database --for 2h
+  $ pd maintenance create 'move' --service web --service api --start 'saturday 22:00' --end 2:00
+  $ pd maintenance create 'patch' --service web --start 2027-01-05T22:00 --zone Europe/Berlin --for 4h
+  $ pd maintenance create 'lab' --if \"source is matching('lab-*')\" --for 1d
+  $ pd maintenance create 'patch night' --service web --weekly tue,thu --at 22:00 --zone Europe/Berlin --for 3h";
+
+const END_EXAMPLES: &str = "\
+Examples:
+  $ pd maintenance end 'database upgrade'
+  $ pd maintenance end P1A2B3C";
+
+const DELETE_EXAMPLES: &str = "\
+Examples:
+  $ pd maintenance delete move
+  $ pd maintenance delete P1A2B3C";
+
+const NAME_HELP: &str = "Maintenance window description or ID";
+
+/// Manage maintenance windows
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// Create a maintenance window
+///
+/// Incidents that open during the window are recorded but do not page anyone. Any that are still firing when it ends
+/// page once. Incidents that are already open keep paging; the command lists them.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Description
+    #[arg(value_name = "DESCRIPTION")]
+    description: Vec<String>,
+    /// Affected service, by name or ID (repeatable)
+    #[arg(long, value_name = "SERVICE", required_unless_present = "condition")]
+    service: Vec<String>,
+    /// Only apply to alerts that match this condition; see `pd rule --help`
+    #[arg(long = "if", id = "condition", value_name = "CONDITION")]
+    condition: Option<String>,
+    /// Start time: `tonight`, `monday 9:00`, ISO 8601, or an offset from now such as 3h [default: now]
+    #[arg(long, value_name = "TIME", conflicts_with = "weekly")]
+    start: Option<String>,
+    /// End time
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["length", "weekly"])]
+    end: Option<String>,
+    /// Duration
+    #[arg(long = "for", id = "length", value_name = "DURATION", value_parser = length, required_unless_present = "end")]
+    length: Option<Duration>,
+    /// Repeat weekly on these days: mon,tue,wed,thu,fri,sat,sun
+    #[arg(long, value_name = "DAYS", value_delimiter = ',', value_parser = day, requires = "at")]
+    weekly: Vec<u8>,
+    /// Start time on those days, such as 22:00
+    #[arg(long, value_name = "TIME", requires = "weekly")]
+    at: Option<String>,
+    #[command(flatten)]
+    clock: ZoneArgs,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// List current and upcoming maintenance windows, earliest first
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd maintenance list\n  $ pd maintenance list --all -o json")]
+struct List {
+    /// Include past windows
+    #[arg(short, long)]
+    all: bool,
+    /// Filter by service name or ID
+    #[arg(long, value_name = "SERVICE")]
+    service: Option<String>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Box<Create>),
+    List(List),
+    /// Show a maintenance window
+    #[command(after_long_help = "Examples:\n  $ pd maintenance show move")]
+    #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
+    Show(Name),
+    /// End an active window now; a weekly window still recurs
+    #[command(after_long_help = END_EXAMPLES)]
+    #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
+    End(Ending),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Window>>),
+    /// Delete an upcoming window, or permanently end an active one
+    #[command(after_long_help = DELETE_EXAMPLES)]
+    #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
+    Delete(Removal),
+}
+
+pub(crate) fn day(text: &str) -> Result<u8, String> {
+    let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
+    let found = days.iter().position(|day| text.to_ascii_lowercase().starts_with(day));
+    found
+        .and_then(|at| u8::try_from(at + 1).ok())
+        .ok_or_else(|| format!("expected one of {}", days.join(", ")))
+}
+
+const COLUMNS: [Column<MaintenanceWindow>; 6] = [
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    column("STATUS", |it, _| status(it)),
+    column("START", |it, at| Cell::new(at.show(&it.start_time))),
+    column("END", |it, at| Cell::new(at.show(&it.end_time))),
+    shrinking("FOR", |it, _| Cell::new(services(it))),
+    shrinking("DESCRIPTION", |it, _| Cell::new(&it.description)),
+];
+
+const WINDOWS: Object<MaintenanceWindow> = Object::new(Kind::Window, &COLUMNS);
+
+fn status(window: &MaintenanceWindow) -> Cell {
+    let status = window.status.as_str();
+    let tone = match status {
+        "ongoing" => Tone::Warning,
+        "past" => Tone::Faint,
+        _ => Tone::Plain,
+    };
+    let again = if window.recurrence.is_some() { " (weekly)" } else { "" };
+    Cell::new(format!("{status}{again}")).tone(tone)
+}
+
+fn services(window: &MaintenanceWindow) -> String {
+    let names = match names(&window.services) {
+        none if none.is_empty() => "all services".to_owned(),
+        names => names,
+    };
+    match window.condition.as_deref().unwrap_or_default() {
+        "" => names,
+        condition => format!("{names} if {condition}"),
+    }
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let what =
+        |verb: &str, it: &MaintenanceWindow| format!("{verb} the maintenance window {}", escape(&it.head.id));
+    match args.command {
+        Command::Change(command) => change_window(session, *command).await,
+        Command::Create(create) => create_window(session, *create).await,
+        Command::Show(args) => WINDOWS.show_columns(session, &args).await,
+        Command::List(args) => list(session, args).await,
+        Command::End(args) => {
+            let client = session.client().await?;
+            let Some(window) = WINDOWS.find_to_end(session, &client, &args, |it| what("end", it)).await?
+            else {
+                return Ok(Exit::Ok);
+            };
+            let ended = client.submit(endpoints::END_WINDOW.call_at(&window.head.id)).await?;
+            let clock = ZoneArgs::default().clock(session.now())?;
+            if ended.recurrence.is_some() {
+                return print_ended_occurrence(session, &clock, &ended);
+            }
+            print_window(session, &clock, &ended, "ended")
+        }
+        Command::Delete(args) => {
+            if let Some(gone) = WINDOWS.remove(session, &args, |it| what("delete", it)).await? {
+                session.out.note(&format!("deleted {}", escape(&gone.head.id)));
+            }
+            Ok(Exit::Ok)
+        }
+    }
+}
+
+fn print_window(
+    session: &mut Session,
+    clock: &WallClock,
+    window: &Typed<MaintenanceWindow>,
+    what: &str,
+) -> anyhow::Result<Exit> {
+    let now = session.now();
+    let line = || {
+        let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
+        let weekly = if window.recurrence.is_some() { ", repeating weekly" } else { "" };
+        let span = clock.format_span(time(&window.start_time), time(&window.end_time));
+        format!("{what} {} {span}{weekly}, for {}", escape(&window.head.id), escape(&services(window)))
+    };
+    WINDOWS.print(session, window, |_| line())
+}
+
+/// After an occurrence has ended, the times of a weekly window are those of the next one.
+fn print_ended_occurrence(
+    session: &mut Session,
+    clock: &WallClock,
+    window: &Typed<MaintenanceWindow>,
+) -> anyhow::Result<Exit> {
+    let now = session.now();
+    let line = || {
+        let next = occurrence(clock, window, now);
+        let id = escape(&window.head.id);
+        format!(
+            "ended the current occurrence of {id}, for {}; the next one is {next}",
+            escape(&services(window))
+        )
+    };
+    WINDOWS.print(session, window, |_| line())
+}
+
+async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let now = session.now();
+    let clock = args.clock.clock(now)?;
+    let of = if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
+    let services = lookup::ids(&client, Kind::Service, &args.service).await?.into_iter();
+    if args.dry.is_set() {
+        condition::validate("the window", args.condition.as_deref())?;
+        condition::warn(session, "the window", args.condition.as_deref());
+    }
+    let mut window = WindowUpdate {
+        kind: Some("maintenance_window".to_owned()),
+        description: Some(args.description.join(" ")),
+        services: Some(services.map(|id| ReferenceInput::new(Kind::Service, id)).collect()),
+        condition: args.condition.map(Some),
+        ..WindowUpdate::default()
+    };
+    let mut when = String::new();
+    if args.weekly.is_empty() {
+        let start = args.start.as_deref().map_or(Ok(now), |typed| clock.parse_start(typed))?;
+        let end = match (&args.end, args.length) {
+            (Some(typed), _) => clock.parse_end(typed, start)?,
+            (None, length) => start.plus(length.unwrap_or_default()),
+        };
+        (window.start_time, window.end_time) = (Some(start.to_iso()), Some(end.to_iso()));
+        when = format!(" {}", clock.format_span(start, end));
+    } else {
+        let zone = clock.zone.iana_name().ok_or_else(|| {
+            CliError::usage(
+                "cannot determine the time zone for the weekly window",
+                "pass --zone, such as Europe/Berlin",
+            )
+        })?;
+        window.recurrence = Some(Some(Recurrence {
+            kind: "weekly".to_owned(),
+            time_zone: zone.to_owned(),
+            days_of_week: args.weekly,
+            start_time_of_day: time_args::time_of_day(&args.at.unwrap_or_default())?,
+            duration_seconds: args.length.map_or(0, |length| length.as_secs()),
+            until: None,
+        }));
+    }
+
+    let what = format!("create a maintenance window for {}{when}", escape(&of));
+    if let Some(exit) = args.dry.report(session, "maintenance_window", &window, &what)? {
+        return Ok(exit);
+    }
+    let window = client.submit(endpoints::CREATE_WINDOW.send(One(window))).await?;
+    let exit = print_window(session, &clock, &window, "created")?;
+    still_paging::after_window(session, &client, &window).await;
+    Ok(exit)
+}
+
+async fn change_window(
+    session: &mut Session,
+    command: edit::Command<edit::services::Window>,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    // The command may rename the window.
+    let id = lookup::id(&client, Kind::Window, command.object()).await?;
+    let exit = command.run(session).await?;
+    if let Ok(window) = client.one(&endpoints::GET_WINDOW.call_at(&id)).await {
+        if window.recurrence.is_some() {
+            note_occurrence(session, &window);
+        }
+        still_paging::after_window(session, &client, &window).await;
+    }
+    Ok(exit)
+}
+
+/// The changed fields of a weekly window do not show whether it holds alerts now.
+fn note_occurrence(session: &mut Session, window: &MaintenanceWindow) {
+    let Ok(clock) = ZoneArgs::default().clock(session.now()) else { return };
+    let which = if window.status == "future" { "next" } else { "current" };
+    session.out.note(&format!("the {which} occurrence is {}", occurrence(&clock, window, session.now())));
+}
+
+/// The start and end of a weekly window's current or next occurrence.
+fn occurrence(clock: &WallClock, window: &MaintenanceWindow, now: Timestamp) -> String {
+    let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
+    clock.format_span(time(&window.start_time), time(&window.end_time))
+}
+
+async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let mut request =
+        endpoints::LIST_WINDOWS.call().with(param::WINDOW_STATE, if args.all { "all" } else { "open" });
+    if let Some(service) = &args.service {
+        request = request.with(param::SERVICE_IDS, lookup::id(&client, Kind::Service, service).await?);
+    }
+    WINDOWS.print_list(session, &client, &request).await
+}

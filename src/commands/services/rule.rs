@@ -1,0 +1,463 @@
+//! `pd rule`: event rules.
+
+mod columns;
+mod file;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use pd_base::kind::Kind;
+use pd_client::{Client, Typed};
+use pd_wire::configuration::{Apply, Configuration};
+use pd_wire::endpoints;
+use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::event_rule::{EventRule, RuleActions};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::report::TrialRow;
+use serde_json::{Value, json};
+
+use self::columns::COLUMNS;
+use super::condition;
+use crate::configuration::export;
+use crate::confirmation::Confirmation;
+use crate::dry_run::DryRun;
+use crate::edit;
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::on_call::effect::Consent;
+use crate::on_call::report::{self, Period, figure};
+use crate::output::{Cell, Column, column, escape, shrinking};
+use crate::services::service::Orchestration;
+use crate::session::Session;
+
+const LANGUAGE: &str = "\
+A condition is an expression over the fields of an event:
+  severity == 'critical' and source is startingwith('db-')
+  'timeout' in summary|lower or custom_details.env|default('prod') != 'prod'
+Fields: summary source severity component group class custom_details client client_url links images timestamp
+  dedup_key action service integration; `event` is the entire event. A missing field is undefined: it never equals
+  or is contained in anything. custom_details are often strings, so convert numbers: `custom_details.load|float > 5`.
+Operators: == != < <= > >= in, not in, and, or, not, ~ (concatenation), + - / % on numbers, A if C else B
+Tests: is defined, undefined, none, string, number, startingwith('x'), endingwith('x'), matching('db-*.example.?')
+Filters: |lower |upper |trim |length |default('x') |int |float |string |first |last |abs |round
+A template is a string containing {{ … }} expressions: `{{ source }}/{{ custom_details.disk|default('?') }}`
+Rules run in order, and each sees the changes made by earlier rules; `stop` skips the rest of the list. Global rules
+run first. Only they can route an event, and only once. A condition that fails to evaluate is false and is counted.";
+
+const SET_EXAMPLES: &str = "\
+Examples:
+  $ pd rule set rules.toml --service database
+  $ pd rule list -o json | pd rule set -
+
+In TOML:
+  [[event_rules]]
+  name = \"backups are not urgent\"
+  condition = \"component == 'backup'\"
+  actions = { severity = \"warning\", set = { dedup_key = \"backup/{{ source }}\" } }";
+
+const ADD_EXAMPLES: &str = "\
+Examples:
+  $ pd rule add 'flapping links' --if \"class == 'link'\" --pause 5m --service network
+  $ pd rule add 'database events' --if \"source is startingwith('db-')\" --route database
+  $ pd rule add 'test machines' --if \"source is matching('test-*')\" --drop --first
+  $ pd rule add 'per host' --set 'dedup_key={{ source }}' --note 'runbook: https://wiki.example.com/{{ class }}'";
+
+/// Manage event rules
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = LANGUAGE)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    List(List),
+    /// Show a rule
+    #[command(after_long_help = "Examples:\n  $ pd rule show flapping --service network")]
+    Show {
+        /// Rule name
+        #[arg(value_name = "RULE")]
+        name: String,
+        #[command(flatten)]
+        of: RuleScope,
+    },
+    Add(Box<Add>),
+    Try(Box<Try>),
+    /// Enable a disabled or shadow rule
+    #[command(after_long_help = "Examples:\n  $ pd rule enable 'test machines'")]
+    Enable(Named),
+    /// Disable a rule without removing it
+    #[command(after_long_help = "Examples:\n  $ pd rule disable 'test machines'")]
+    Disable(Named),
+    /// Remove a rule
+    #[command(
+        after_long_help = "Examples:\n  $ pd rule remove 'test machines'\n  $ pd rule remove flapping --service network"
+    )]
+    Remove {
+        #[command(flatten)]
+        named: Named,
+        #[command(flatten)]
+        confirmation: Confirmation,
+    },
+    Set(Set),
+    /// Edit the global rules in your editor; use `pd service edit` for service rules
+    #[command(after_long_help = "Examples:\n  $ pd rule edit")]
+    Edit(Consent),
+}
+
+/// List global or service rules in evaluation order
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd rule list\n  $ pd rule list --service database -o json")]
+struct List {
+    #[command(flatten)]
+    of: RuleScope,
+}
+
+#[derive(Debug, clap::Args)]
+struct RuleScope {
+    /// Use this service's rules (by name or ID) instead of the global rules
+    #[arg(long, value_name = "SERVICE")]
+    service: Option<String>,
+}
+
+/// Add a rule to the end of the list
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = ADD_EXAMPLES)]
+struct Add {
+    /// Name
+    #[arg(value_name = "NAME")]
+    name: String,
+    #[command(flatten)]
+    of: RuleScope,
+    /// Add the rule to the start of the list instead
+    #[arg(long)]
+    first: bool,
+    /// Shadow mode: only record what the rule would do, until you run `pd rule enable`
+    #[arg(long)]
+    shadow: bool,
+    #[command(flatten)]
+    rule: RuleArgs,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+#[derive(Debug, clap::Args)]
+struct RuleArgs {
+    /// Condition [default: always]
+    #[arg(long = "if", value_name = "CONDITION")]
+    condition: Option<String>,
+    /// Skip the remaining rules if this one matches
+    #[arg(long)]
+    stop: bool,
+    /// Drop the event (it is still counted)
+    #[arg(long)]
+    drop: bool,
+    /// Record the alert without paging anyone
+    #[arg(long)]
+    suppress: bool,
+    /// Page only if the alert is still firing after this long
+    #[arg(long, value_name = "DURATION", value_parser = crate::time_args::length)]
+    pause: Option<std::time::Duration>,
+    /// Route the event to this service; global rules only
+    #[arg(long, value_name = "SERVICE")]
+    route: Option<String>,
+    /// Set the severity
+    #[arg(short, long, value_name = "SEVERITY", value_parser = ["critical", "error", "warning", "info"])]
+    severity: Option<String>,
+    /// Set the incident's priority, by name or ID
+    #[arg(long, value_name = "PRIORITY")]
+    priority: Option<String>,
+    /// Set a field from a template (repeatable)
+    #[arg(long, value_name = "FIELD=TEMPLATE", value_parser = pair)]
+    set: Vec<(String, String)>,
+    /// Add a note to the incident
+    #[arg(long, value_name = "TEMPLATE")]
+    note: Option<String>,
+}
+
+const TRY_EXAMPLES: &str = "\
+Examples:
+  $ pd rule try --if \"source is matching('test-*')\" --drop
+  $ pd rule try 'flapping links' --service network --since 7d";
+
+/// Test a rule against past alerts without changing anything
+///
+/// The rule is evaluated against the first event of each alert. Dropped events are not stored, so they are not
+/// included.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = TRY_EXAMPLES)]
+struct Try {
+    /// Existing rule to test, instead of defining one with options
+    #[arg(value_name = "RULE", conflicts_with = "RuleArgs", required_unless_present = "RuleArgs")]
+    name: Option<String>,
+    #[command(flatten)]
+    of: RuleScope,
+    #[command(flatten)]
+    rule: RuleArgs,
+    #[command(flatten)]
+    period: Period,
+}
+
+const TRIAL: [Column<TrialRow>; 6] = [
+    column("INCIDENT", |it, _| figure(it.incident_number)),
+    column("OPENED", |it, at| Cell::new(at.show(&it.created_at))),
+    shrinking("SERVICE", |it, _| Cell::new(&it.service)),
+    shrinking("ALERT", |it, _| Cell::new(&it.alert)),
+    column("EVENTS", |it, _| figure(it.events)),
+    shrinking("EFFECT", |it, _| Cell::new(&it.effect)),
+];
+
+#[derive(Debug, clap::Args)]
+struct Named {
+    /// Rule name
+    #[arg(value_name = "RULE")]
+    name: String,
+    #[command(flatten)]
+    of: RuleScope,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// Replace all rules in a list from a TOML or JSON file
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = SET_EXAMPLES)]
+struct Set {
+    /// File containing `event_rules`, as below or as `pd export` writes them; `-` reads standard input
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    #[command(flatten)]
+    of: RuleScope,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+fn pair(text: &str) -> Result<(String, String), String> {
+    match text.split_once('=') {
+        Some((field, template)) if !field.trim().is_empty() => {
+            Ok((field.trim().to_owned(), template.to_owned()))
+        }
+        _ => Err("expected FIELD=TEMPLATE, such as dedup_key={{ source }}".to_owned()),
+    }
+}
+
+pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    match args.command {
+        Command::List(List { of }) => {
+            let rules = fetch_rules(&client, &of).await?;
+            let exit = show(session, &client, rules).await?;
+            mention_orchestration(session, &client, &of).await?;
+            Ok(exit)
+        }
+        Command::Show { name, of } => {
+            let rules = fetch_rules(&client, &of).await?;
+            let mut rule = lookup::match_name(Kind::EventRule, &rules, &name)?.clone();
+            if session.out.is_prose() {
+                rule = with_names(&client, &rule).await?;
+            }
+            session.show_row("event_rule", &rule, &COLUMNS)
+        }
+        Command::Add(add) => {
+            let mut rules = fetch_rules(&client, &add.of).await?;
+            let dry = add.dry;
+            let at = if add.first { 0 } else { rules.len() };
+            let rule = build_rule(&client, &add.name, add.rule).await?;
+            rules.insert(at, Typed::read(json!(EventRule { shadow: add.shadow, ..rule }))?);
+            replace_rules(session, &client, &add.of, rules, dry).await
+        }
+        Command::Edit(consent) => {
+            let only_rules = |all: &Configuration| Configuration {
+                event_rules: all.event_rules.clone(),
+                ..Configuration::default()
+            };
+            let how = |edited: &mut Configuration| match edited.event_rules.is_some()
+                && *edited == only_rules(edited)
+            {
+                true => Ok(Apply::default()),
+                false => Err(CliError::usage(
+                    "the file must contain `event_rules` and nothing else",
+                    "to remove all rules, write `event_rules = []`",
+                )
+                .into()),
+            };
+            edit::edit_lines(session, &client, only_rules(&export::current(&client).await?), consent, how)
+                .await
+        }
+        Command::Try(args) => try_rule(session, &client, *args).await,
+        Command::Enable(named) => switch(session, &client, named, enabled).await,
+        Command::Disable(named) => switch(session, &client, named, disabled).await,
+        Command::Remove { named: Named { name, of, dry }, confirmation } => {
+            let mut rules = fetch_rules(&client, &of).await?;
+            // Rules have no ids: all with the same name are removed.
+            let mut names = BTreeSet::new();
+            let known: Vec<_> =
+                rules.iter().filter(|rule| names.insert(rule.name.clone())).cloned().collect();
+            let gone = lookup::pick_for_removal(session, Kind::EventRule, &known, &name)?.name.clone();
+            if !dry.is_set() {
+                confirmation.ask(session, &format!("remove the rule {}", escape(&gone)))?;
+            }
+            rules.retain(|rule| rule.name != gone);
+            replace_rules(session, &client, &of, rules, dry).await
+        }
+        Command::Set(Set { file, of, dry }) => {
+            replace_rules(session, &client, &of, file::read_rules(&client, &file).await?, dry).await
+        }
+    }
+}
+
+/// Enables or disables a rule.
+async fn switch(
+    session: &mut Session,
+    client: &Client,
+    Named { name, of, dry }: Named,
+    change: fn(&Typed<EventRule>) -> serde_json::Result<Typed<EventRule>>,
+) -> anyhow::Result<Exit> {
+    let mut rules = fetch_rules(client, &of).await?;
+    let name = lookup::pick_for_removal(session, Kind::EventRule, &rules, &name)?.name.clone();
+    let mut is_changed = false;
+    for rule in rules.iter_mut().filter(|rule| rule.name == name) {
+        let changed = change(rule)?;
+        is_changed |= *changed != **rule;
+        *rule = changed;
+    }
+    if !is_changed && session.out.is_text() {
+        session.out.note(&format!("the rule {} is already in that state; nothing changed", escape(&name)));
+    }
+    replace_rules(session, client, &of, rules, dry).await
+}
+
+/// An orchestration changes events too, so a list of rules alone would mislead.
+async fn mention_orchestration(session: &mut Session, client: &Client, of: &RuleScope) -> anyhow::Result<()> {
+    if session.out.is_text()
+        && let Some(service) = of.service_id(client).await?
+        && let Some(orchestration) =
+            Orchestration::of(client, &service).await?.filter(|found| found.is_active)
+    {
+        let contents = orchestration.contents;
+        session.out.note(&format!(
+            "an active orchestration applies to this service ({contents}); see `pd export --only services`"
+        ));
+    }
+    Ok(())
+}
+
+async fn try_rule(session: &mut Session, client: &Client, args: Try) -> anyhow::Result<Exit> {
+    let rule = match &args.name {
+        Some(name) => {
+            let rules = fetch_rules(client, &args.of).await?;
+            lookup::match_name(Kind::EventRule, &rules, name)?.clone()
+        }
+        None => Typed::read(json!(build_rule(client, "on trial", args.rule).await?))?,
+    };
+    let request = endpoints::TRY_RULE.forward(One(rule));
+    let request = report::with_services(client, request, args.of.service.as_slice()).await?;
+    report::print(session, client, request, &args.period, &TRIAL).await
+}
+
+impl RuleScope {
+    /// The ID of the service, or `None` for the global rules.
+    async fn service_id(&self, client: &Client) -> anyhow::Result<Option<String>> {
+        match &self.service {
+            Some(service) => Ok(Some(lookup::id(client, Kind::Service, service).await?)),
+            None => Ok(None),
+        }
+    }
+}
+
+async fn fetch_rules(client: &Client, of: &RuleScope) -> anyhow::Result<Vec<Typed<EventRule>>> {
+    let call = match of.service_id(client).await? {
+        Some(service) => endpoints::LIST_SERVICE_RULES.call_at(&service),
+        None => endpoints::LIST_GLOBAL_RULES.call(),
+    };
+    Ok(client.many(&call).await?)
+}
+
+fn enabled(rule: &Typed<EventRule>) -> serde_json::Result<Typed<EventRule>> {
+    let fields = rule.json().as_object().into_iter().flatten();
+    let fields = fields.filter(|(field, _)| !["shadow", "disabled"].contains(&field.as_str()));
+    Typed::read(fields.map(|(field, value)| (field, value.clone())).collect())
+}
+
+fn disabled(rule: &Typed<EventRule>) -> serde_json::Result<Typed<EventRule>> {
+    Typed::read(crate::object::with_field(rule, "disabled", &true))
+}
+
+async fn replace_rules(
+    session: &mut Session,
+    client: &Client,
+    of: &RuleScope,
+    rules: Vec<Typed<EventRule>>,
+    dry: DryRun,
+) -> anyhow::Result<Exit> {
+    let service = of.service_id(client).await?;
+    for rule in &rules {
+        let owner = format!("the rule {}", rule.name);
+        if dry.is_set() {
+            condition::validate(&owner, rule.condition.as_deref())?;
+        }
+        condition::warn(session, &owner, rule.condition.as_deref());
+    }
+    if dry.is_set() {
+        if session.out.is_text() {
+            session.out.note("resulting rules (dry run):");
+        }
+        return show(session, client, rules).await;
+    }
+    let call = match service {
+        Some(service) => endpoints::SET_SERVICE_RULES.forward_to(&service, Many(rules)),
+        None => endpoints::SET_GLOBAL_RULES.forward(Many(rules)),
+    };
+    show(session, client, client.many(&call.with_key(client.fresh_key())).await?).await
+}
+
+async fn show(
+    session: &mut Session,
+    client: &Client,
+    mut rules: Vec<Typed<EventRule>>,
+) -> anyhow::Result<Exit> {
+    if session.out.is_table() {
+        for rule in &mut rules {
+            *rule = with_names(client, rule).await?;
+        }
+    }
+    session.list("event_rule", &rules, &COLUMNS, "no rules")
+}
+
+/// The rule with names in place of the IDs in its actions. An ID stays if it cannot be looked up.
+async fn with_names(client: &Client, rule: &Typed<EventRule>) -> anyhow::Result<Typed<EventRule>> {
+    let mut shown = rule.json().clone();
+    for (kind, pointer) in [(Kind::Priority, "/actions/priority/id"), (Kind::Service, "/actions/route_to/id")]
+    {
+        if let Some(Value::String(id)) = shown.pointer_mut(pointer)
+            && let Ok(found) = lookup::find(client, kind, id).await
+        {
+            found.head.name().clone_into(id);
+        }
+    }
+    Ok(Typed::read(shown)?)
+}
+
+async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Result<EventRule> {
+    let reference = async |kind: Kind, name: Option<String>| match name {
+        Some(name) => lookup::id(client, kind, &name).await.map(|id| Some(ReferenceInput::new(kind, id))),
+        None => Ok(None),
+    };
+    let actions = RuleActions {
+        drop: add.drop,
+        suppress: add.suppress,
+        pause: add.pause.map(|pause| pause.as_secs()),
+        route_to: reference(Kind::Service, add.route).await?,
+        severity: add.severity,
+        priority: reference(Kind::Priority, add.priority).await?,
+        set: add.set.into_iter().collect(),
+        note: add.note,
+    };
+    Ok(EventRule {
+        name: name.to_owned(),
+        condition: add.condition,
+        stop: add.stop,
+        actions,
+        ..EventRule::default()
+    })
+}

@@ -1,0 +1,486 @@
+//! What commands run with: global options, output, clock and clients.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures_util::future::LocalBoxFuture;
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::config::BaseDirs;
+use pd_base::encoding;
+use pd_base::ids::{SharedIds, SystemIds};
+use pd_base::text::count_of;
+use pd_base::time::Timestamp;
+use pd_client::contexts::{self, Context, Contexts, Prompting, TokenSource};
+use pd_client::spool::{self, Entry, FlushResult, Spool};
+use pd_client::token::readable_by_others;
+use pd_client::{Client, Secret, ServerKind, Target, Timeouts, Typed};
+use pd_wire::rest::incident::Incident;
+use rustix::fs::Mode;
+use serde_json::Value;
+use url::Url;
+
+use super::error::{Classifier, CliError, Exit, report_with};
+use super::global::Global;
+use super::object::describe_row;
+use super::output::{Column, Item, Output};
+
+/// How long to retry an unreachable server.
+const RETRY: Duration = Duration::from_secs(2);
+/// Longer for events, which nobody repeats by hand.
+const EVENT_RETRY: Duration = Duration::from_secs(5);
+
+/// One run of one command.
+#[derive(Debug)]
+pub struct Session {
+    pub global: Global,
+    pub out: Output,
+    clock: SharedClock,
+    ids: SharedIds,
+    warnings: Arc<pd_client::ResponseWarnings>,
+    /// Whether requests were made without a token.
+    is_signed_out: bool,
+    classifier: Classifier,
+}
+
+impl Session {
+    pub fn new(global: Global) -> Self {
+        let out = Output::new(global.output_options());
+        Self {
+            global,
+            out,
+            clock: Arc::new(SystemClock::new()),
+            ids: Arc::new(SystemIds),
+            warnings: Arc::default(),
+            is_signed_out: false,
+            classifier: |_| None,
+        }
+    }
+
+    pub fn with_classifier(self, classifier: Classifier) -> Self {
+        Self { classifier, ..self }
+    }
+
+    pub(super) fn saw_stale(&self) -> bool {
+        self.warnings.saw_stale.load(Ordering::Relaxed)
+    }
+
+    /// For a command that has already explained the outage.
+    pub(super) fn forget_stale(&self) {
+        self.warnings.saw_stale.store(false, Ordering::Relaxed);
+    }
+
+    pub(super) fn saw_buffered(&self) -> bool {
+        self.warnings.saw_buffered.load(Ordering::Relaxed)
+    }
+
+    pub fn print_response_warnings(&mut self) {
+        if self.saw_buffered() {
+            self.out.warn(
+                "the server cannot reach its database, so it has buffered the event on its own disk; see `pd status`",
+            );
+        } else if self.saw_stale() {
+            self.out.warn("the server could not sync with its database, so this data may be out of date");
+        }
+    }
+
+    /// Runs an async command; Ctrl-C ends it.
+    pub fn run_interruptible(
+        &mut self,
+        work: impl AsyncFnOnce(&mut Self) -> anyhow::Result<Exit>,
+    ) -> anyhow::Result<Exit> {
+        block_on(Box::pin(until_ctrl_c(Box::pin(work(self)))))
+    }
+
+    /// Runs a command's function; Ctrl-C ends it.
+    pub fn run_command<A>(
+        &mut self,
+        run: impl AsyncFnOnce(&mut Self, A) -> anyhow::Result<Exit>,
+        args: A,
+    ) -> anyhow::Result<Exit> {
+        self.run_interruptible(async |session| run(session, args).await)
+    }
+
+    /// For a command that creates stores, keys or files with contact data: only its user may read these.
+    pub fn with_private_files(&mut self) -> &mut Self {
+        // Covers the files that SQLite creates, too.
+        rustix::process::umask(Mode::RWXG | Mode::RWXO);
+        self
+    }
+
+    /// Runs an async command that handles Ctrl-C itself.
+    pub fn run_async(
+        &mut self,
+        work: impl AsyncFnOnce(&mut Self) -> anyhow::Result<Exit>,
+    ) -> anyhow::Result<Exit> {
+        block_on(Box::pin(work(self)))
+    }
+
+    /// Prints the error and returns its exit code.
+    pub fn report_error(&mut self, error: &anyhow::Error) -> Exit {
+        if self.is_signed_out && matches!(error.downcast_ref(), Some(pd_client::Error::Auth { .. })) {
+            let has_explicit_url = self.explicit_target().is_ok_and(|(_, urls)| !urls.is_empty());
+            let hint = if has_explicit_url {
+                "--url and PD_URL do not use a saved login: set PD_TOKEN, or run `pd login URL` and omit them"
+            } else {
+                "run `pd login`, or set PD_TOKEN"
+            };
+            return CliError::auth("you are not signed in", hint).print(&mut self.out);
+        }
+        match report_with(error, self.classifier) {
+            Some(report) => {
+                let (code, exit) = (report.exit.name(), report.exit.code());
+                self.out.error(code, exit, &report.message, report.hint.as_deref());
+                report.exit
+            }
+            None => Exit::Ok,
+        }
+    }
+
+    /// Prints a list; in text output, `none` if it is empty.
+    pub(super) fn list<T>(
+        &mut self,
+        kind: &str,
+        items: &[impl Item<T>],
+        columns: &[Column<T>],
+        none: &str,
+    ) -> anyhow::Result<Exit> {
+        let now = self.now();
+        self.out.list(kind, items, columns, now)?;
+        if items.is_empty() && self.out.is_text() {
+            self.out.note(none);
+        }
+        Ok(Exit::Ok)
+    }
+
+    /// Prints one row of a list: in text output, a line for each column.
+    pub(super) fn show_row<T>(
+        &mut self,
+        kind: &str,
+        item: &impl Item<T>,
+        columns: &[Column<T>],
+    ) -> anyhow::Result<Exit> {
+        let now = self.now();
+        self.out.object(kind, item, |format| describe_row(item.fields(), columns, format), now)?;
+        Ok(Exit::Ok)
+    }
+
+    pub fn clock(&self) -> &SharedClock {
+        &self.clock
+    }
+
+    pub fn now(&self) -> Timestamp {
+        self.clock.now()
+    }
+
+    pub(super) fn ids(&self) -> &SharedIds {
+        &self.ids
+    }
+
+    /// A new idempotency key or event id: 32 hexadecimal digits.
+    pub fn fresh_key(&self) -> String {
+        self.ids.uuid(self.clock.now()).simple().to_string()
+    }
+
+    pub fn directories(&self) -> anyhow::Result<BaseDirs> {
+        BaseDirs::from_env(env).ok_or_else(|| {
+            CliError::usage("cannot determine the home directory", "set HOME to an absolute path").into()
+        })
+    }
+
+    pub fn contexts_file(&self) -> anyhow::Result<PathBuf> {
+        match env("PD_CONFIG") {
+            Some(path) => Ok(PathBuf::from(path)),
+            None => Ok(self.directories()?.config.join("config.toml")),
+        }
+    }
+
+    /// The user's contexts; warns if others can read the tokens.
+    pub fn contexts(&mut self) -> anyhow::Result<Contexts> {
+        let contexts = Contexts::load(&self.contexts_file()?)?;
+        if contexts.is_exposed() {
+            let path = contexts.path().display();
+            self.out.warn(&format!(
+                "{path} contains tokens and is readable by other users; run `chmod 600 {path}`"
+            ));
+        }
+        Ok(contexts)
+    }
+
+    /// The server, from options, the environment or the contexts, in this order; warns if others can read a token.
+    pub fn target(&mut self) -> anyhow::Result<Target> {
+        if let Some(path) = self.global.token_file.clone().filter(|path| readable_by_others(path)) {
+            self.warn_exposed(&path);
+        }
+        if self.explicit_target()?.1.is_empty() {
+            let contexts = self.contexts()?;
+            if let Some(path) =
+                self.selected_context(&contexts)?.token.as_ref().and_then(TokenSource::exposed)
+            {
+                self.warn_exposed(path);
+            }
+        }
+        self.target_for(Prompting::Allowed)
+    }
+
+    fn warn_exposed(&mut self, path: &Path) {
+        let path = path.display();
+        self.out.warn(&format!("token file {path} is readable by other users; run `chmod 600 {path}`"));
+    }
+
+    /// The context that options or the environment name, or else the current one.
+    fn selected_context<'a>(&self, contexts: &'a Contexts) -> anyhow::Result<&'a Context> {
+        let (context, _) = self.explicit_target()?;
+        let name = context.as_deref().or(contexts.current()).ok_or_else(|| {
+            CliError::usage(
+                "no server is configured",
+                if Path::new(self::SYSTEM_CONFIG).exists() {
+                    "run `sudo pd setup` to use the server on this machine, or `pd login URL` to sign in to one"
+                } else {
+                    "run `pd login URL` to sign in to a server, or `pd serve` to start one"
+                },
+            )
+        })?;
+        Ok(contexts.get(name)?)
+    }
+
+    /// As [`Self::target`], without warnings.
+    pub fn target_for(&self, waits: Prompting) -> anyhow::Result<Target> {
+        let (_, urls) = self.explicit_target()?;
+        let mut target = if urls.is_empty() {
+            let contexts = Contexts::load(&self.contexts_file()?)?;
+            let context = self.selected_context(&contexts)?;
+            // Do not run a token command whose token is not used.
+            if self.token()?.is_some() {
+                Context { token: None, ..context.clone() }.resolve()?
+            } else {
+                context.resolve_for(waits)?
+            }
+        } else {
+            // No token of a context: it must not go to another server.
+            Target { context: None, urls, token: None, routing_key: None, from: None, server: None }
+        };
+        if let Some(token) = self.token()? {
+            target.token = Some(token);
+        }
+        if let Some(key) = env("PD_ROUTING_KEY") {
+            target.routing_key = Some(Secret::new(&key));
+        }
+        if let Some(from) = self.global.from.clone().or_else(|| env("PD_FROM")) {
+            let from = contexts::from(&from);
+            target.from =
+                Some(from.map_err(|hint| CliError::usage("invalid email address in PD_FROM", hint))?);
+        }
+        if let Some(server) = env("PD_SERVER") {
+            let server = ServerKind::parse(&server);
+            target.server =
+                Some(server.map_err(|hint| CliError::usage("invalid server type in PD_SERVER", hint))?);
+        }
+        Ok(target)
+    }
+
+    /// Whether a server is configured, even if wrongly.
+    pub fn has_target(&self) -> bool {
+        let Ok((context, urls)) = self.explicit_target() else { return true };
+        if context.is_some() || !urls.is_empty() {
+            return true;
+        }
+        let contexts = self.contexts_file().and_then(|path| Ok(Contexts::load(&path)?));
+        contexts.map_or(true, |contexts| contexts.current().is_some())
+    }
+
+    /// The context or the URLs from options, or else from the environment.
+    pub fn explicit_target(&self) -> anyhow::Result<(Option<String>, Vec<Url>)> {
+        let by_option = (self.global.context.clone(), self.global.url.clone());
+        if by_option.0.is_some() || !by_option.1.is_empty() {
+            return Ok(by_option);
+        }
+        let urls = env("PD_URL").unwrap_or_default();
+        let urls: Result<Vec<_>, _> =
+            urls.split(',').filter(|url| !url.is_empty()).map(contexts::url).collect();
+        let urls = urls.map_err(|hint| CliError::usage("invalid URL in PD_URL", hint))?;
+        let context = env("PD_CONTEXT").filter(|_| urls.is_empty());
+        Ok((context, urls))
+    }
+
+    /// What selects the server: an option, a variable, or `config`, the contexts file.
+    pub fn target_origin(&self) -> anyhow::Result<&'static str> {
+        let (context, urls) = self.explicit_target()?;
+        Ok(match (&self.global.context, context) {
+            _ if !self.global.url.is_empty() => "--url",
+            _ if !urls.is_empty() => "PD_URL",
+            (Some(_), _) => "--context",
+            (None, Some(_)) => "PD_CONTEXT",
+            (None, None) => "config",
+        })
+    }
+
+    /// The token from options or the environment.
+    pub(super) fn token(&self) -> anyhow::Result<Option<Secret>> {
+        if let Some(token) = &self.global.token {
+            return Ok(Some(token.clone()));
+        }
+        let Some(path) = &self.global.token_file else {
+            return Ok(env("PD_TOKEN").map(|token| Secret::new(&token)));
+        };
+        let text = encoding::read_file(path).with_context(|| format!("cannot read {}", path.display()))?;
+        Ok(Some(Secret::new(&text)))
+    }
+
+    /// A client for requests. Sends spooled events first.
+    pub async fn client(&mut self) -> anyhow::Result<Client> {
+        let target = self.target()?;
+        self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
+        let client = self.new_client(target, RETRY)?;
+        if !self.flush(&client).await {
+            // After a reboot, no background process sends the rest.
+            crate::client::spool::retry::start(self);
+        }
+        Ok(client)
+    }
+
+    /// A client for events. The caller sends spooled ones.
+    pub(super) fn client_for_events(&mut self) -> anyhow::Result<Client> {
+        let target = self.target()?;
+        self.new_client(target, EVENT_RETRY)
+    }
+
+    /// A client for another server; ignores the spool.
+    pub fn client_with(&self, target: Target, patience: Timeouts) -> anyhow::Result<Client> {
+        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
+            .reporting_to(Arc::clone(&self.warnings)))
+    }
+
+    fn new_client(&self, target: Target, retry: Duration) -> anyhow::Result<Client> {
+        let patience = Timeouts { attempt: self.global.timeout, total: self.global.retry.unwrap_or(retry) };
+        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
+            .reporting_to(Arc::clone(&self.warnings)))
+    }
+
+    pub fn spool(&self) -> anyhow::Result<Spool> {
+        Ok(Spool::at(self.directories()?.state.join("spool")))
+    }
+
+    /// The lock for changing the spool; `None`: another process holds it.
+    pub(super) async fn lock_spool(&self, spool: &Spool) -> anyhow::Result<Option<spool::Lock>> {
+        Ok(spool.lock_sending(Duration::from_secs(5), &*self.clock).await?)
+    }
+
+    /// Spools an event under the id that it was sent with.
+    pub(super) async fn spool_event(&self, client: &Client, event: Value, id: &str) -> anyhow::Result<()> {
+        let entry = Entry {
+            format: Entry::FORMAT,
+            context: client.target().context.clone(),
+            urls: client.target().urls.iter().map(ToString::to_string).collect(),
+            spooled_at: self.now(),
+            event,
+            rejected: None,
+        };
+        self.spool()?.add(&entry, id, &*self.clock).await.context("cannot spool the event")?;
+        Ok(())
+    }
+
+    /// Sends the events that are spooled for this server, and reports the result. Returns whether a new event can be sent
+    /// without overtaking them. A broken spool only causes a warning: the command must still work.
+    pub(super) async fn flush(&mut self, client: &Client) -> bool {
+        let patience = Duration::from_millis(500);
+        let flushed = match self.spool() {
+            Ok(spool) => spool::flush(&spool, client, false, patience).await,
+            Err(_) => return true,
+        };
+        match flushed {
+            Ok(flushed) => {
+                self.report_flushed(&flushed);
+                flushed.can_send()
+            }
+            Err(error) => {
+                self.out.warn(&format!("cannot send queued events: {error}"));
+                true
+            }
+        }
+    }
+
+    pub(super) fn report_flushed(&mut self, flushed: &FlushResult) {
+        if flushed.sent > 0 {
+            self.out.note(&format!("sent {} from the spool", count_of(flushed.sent, "event")));
+        }
+        for (name, reason) in &flushed.rejected {
+            let name = super::output::escape(name);
+            let reason = super::output::escape(reason);
+            self.out.warn(&format!("the server rejected a queued event: {name}: {reason}"));
+        }
+        if flushed.stale > 0 {
+            let events = count_of(flushed.stale, "event");
+            self.out.warn(&format!(
+                "the spool contains {events} older than a day; send with `pd spool flush --stale`, or \
+                 discard with `pd spool drop --all`"
+            ));
+        }
+    }
+}
+
+/// An environment variable; an empty one counts as unset.
+pub fn env(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Reads standard input as text, up to the size limit of an event.
+pub fn read_stdin() -> anyhow::Result<String> {
+    use std::io::Read as _;
+    const MAX: u64 = 524_288;
+    let mut bytes = Vec::new();
+    std::io::stdin().take(MAX + 1).read_to_end(&mut bytes).context("cannot read standard input")?;
+    if bytes.len() as u64 > MAX {
+        anyhow::bail!(CliError::usage("standard input exceeds 512 KiB", "reduce the size of the input"));
+    }
+    encoding::decode_strict(bytes, None).context("cannot read standard input")
+}
+
+/// Finds the incident that an argument names; `-` reads its name from the first line of standard input.
+pub(super) async fn find_incident(client: &Client, given: String) -> anyhow::Result<Typed<Incident>> {
+    let name = incident_names(vec![given])?.remove(0);
+    Ok(client.find_incident(&name).await?)
+}
+
+/// Names of incidents: `-` is replaced by the lines of standard input, and `incident/ID` by `ID`.
+pub(super) fn incident_names(given: Vec<String>) -> anyhow::Result<Vec<String>> {
+    let mut names: Vec<String> = Vec::new();
+    for name in given {
+        let found = if name == "-" { read_stdin()? } else { name.clone() };
+        // Dedup keys may have spaces; a line of standard input is one name.
+        for line in found.lines().map(str::trim).filter(|line| !line.is_empty()) {
+            let line = line.strip_prefix("incident/").unwrap_or(line).to_owned();
+            if !names.contains(&line) {
+                names.push(line);
+            }
+        }
+    }
+    if names.is_empty() {
+        anyhow::bail!(CliError::usage("no incidents specified", "pass incident numbers, IDs or dedup keys"));
+    }
+    Ok(names)
+}
+
+/// A command at work. Boxed, so that the program has the runtime's code once and not for each command.
+type Work<'s> = LocalBoxFuture<'s, anyhow::Result<Exit>>;
+
+fn block_on(work: Work<'_>) -> anyhow::Result<Exit> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?
+        .block_on(work)
+}
+
+async fn until_ctrl_c(work: Work<'_>) -> anyhow::Result<Exit> {
+    tokio::select! {
+        biased;
+        _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+        done = work => done,
+    }
+}
+
+/// The configuration file that is used by default, if it exists.
+pub const SYSTEM_CONFIG: &str = "/etc/pd/pd.toml";

@@ -1,0 +1,190 @@
+//! Times in arguments and messages: which time zone applies. `pd_base::time` parses and formats them.
+
+mod prompts;
+
+use jiff::tz::{TimeZone, TimeZoneDatabase};
+use pd_base::address;
+use pd_base::time::Timestamp;
+use pd_base::time::parse::{self, TimeError, TimeParser};
+use pd_base::zone::Zone;
+
+use super::error::CliError;
+use super::output::escape;
+use super::session;
+
+pub use pd_base::time::parse::{Direction, length};
+pub(super) use prompts::{ZoneChoice, parse_range};
+
+pub fn local_zone() -> TimeZone {
+    TimeZone::system()
+}
+
+/// Local time, with the date if it is not today's.
+pub(super) fn local_time(at: Timestamp, now: Timestamp) -> String {
+    Zone::from(local_zone()).format_near_exact(at, now)
+}
+
+/// `local`, or an IANA time zone.
+pub(super) fn parse_zone(name: &str) -> anyhow::Result<TimeZone> {
+    if name.eq_ignore_ascii_case("local") {
+        return Ok(local_zone());
+    }
+    let known = address::time_zone(name).map_err(|refused| {
+        let message = format!("unknown time zone `{name}`: {}", refused.why);
+        let separator = if refused.cure.ends_with('?') { "" } else { ";" };
+        CliError::usage(
+            message,
+            format!("{}{separator} `local` selects this machine's time zone", refused.cure),
+        )
+    })?;
+    Ok(TimeZoneDatabase::bundled().get(&known)?)
+}
+
+/// `--zone`, where a command takes times.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ZoneArgs {
+    /// Time zone, such as Europe/Berlin [default: your local time zone]
+    #[arg(long, value_name = "ZONE")]
+    pub(super) zone: Option<String>,
+}
+
+impl ZoneArgs {
+    pub fn clock(&self, now: Timestamp) -> anyhow::Result<WallClock> {
+        WallClock::of(self.zone.as_deref(), None, now)
+    }
+}
+
+/// Parses and formats times in one time zone.
+#[derive(Clone, Debug)]
+pub struct WallClock {
+    pub(super) zone: TimeZone,
+    now: Timestamp,
+}
+
+impl WallClock {
+    /// In the zone of `--zone`, or else that of the schedule if there is one, or else the local one.
+    pub fn of(named: Option<&str>, schedule: Option<&str>, now: Timestamp) -> anyhow::Result<Self> {
+        let named = named.filter(|name| !name.eq_ignore_ascii_case("schedule") || schedule.is_none());
+        let zone = match named.or(schedule) {
+            Some(name) => parse_zone(name)?,
+            None => detect_zone()?,
+        };
+        Ok(Self { zone, now })
+    }
+
+    pub fn zone_name(&self) -> anyhow::Result<&str> {
+        let unnamed = || {
+            CliError::usage(
+                "cannot determine the name of your time zone",
+                "specify one, such as --zone Europe/Berlin",
+            )
+            .into()
+        };
+        self.zone.iana_name().ok_or_else(unnamed)
+    }
+
+    /// A start time.
+    pub(super) fn parse_start(&self, typed: &str) -> anyhow::Result<Timestamp> {
+        self.parser().start(typed).map_err(usage_error)
+    }
+
+    /// An end time, which is after `start`.
+    pub(super) fn parse_end(&self, typed: &str, start: Timestamp) -> anyhow::Result<Timestamp> {
+        self.parser().end(typed, start).map_err(usage_error)
+    }
+
+    pub(super) fn parse(&self, typed: &str, toward: Direction) -> anyhow::Result<Timestamp> {
+        self.parser().parse(typed, toward).map_err(usage_error)
+    }
+
+    /// A range, or one day. A last day without a time of day counts whole.
+    pub(super) fn parse_days(&self, typed: &str) -> anyhow::Result<(Timestamp, Timestamp)> {
+        self.parser().range(typed).map_err(usage_error)
+    }
+
+    /// `from Sat 19 Dec 2026 22:00 to Sun 20 Dec 2026 02:00 Europe/Berlin`
+    pub(super) fn format_span(&self, start: Timestamp, end: Timestamp) -> String {
+        self.formatter().format_span(start, end)
+    }
+
+    /// `Sat 19 Dec 2026 22:00 Europe/Berlin`
+    pub(super) fn format(&self, at: Timestamp) -> String {
+        self.formatter().format_with_zone(at)
+    }
+
+    pub(super) fn formatter(&self) -> Zone {
+        Zone::from(self.zone.clone())
+    }
+
+    fn parser(&self) -> TimeParser {
+        TimeParser::new(self.formatter(), self.now)
+    }
+}
+
+fn usage_error(error: TimeError) -> anyhow::Error {
+    CliError::usage(error.message, error.hint).into()
+}
+
+/// A local time within a sentence: `Sat 19 Dec 2026 22:00`; where local time is UTC, in the API's format.
+pub(super) fn sentence_time(at: Timestamp) -> String {
+    let zone = Zone::from(local_zone());
+    if zone.offset(at) == 0 { at.to_iso() } else { zone.format(at) }
+}
+
+/// A time of the API as local time: `Sat 19 Dec 2026 22:00 Europe/Berlin`.
+pub(super) fn zoned_time(iso: &str) -> String {
+    Timestamp::parse(iso).map_or_else(|| escape(iso), |at| Zone::from(local_zone()).format_with_zone(at))
+}
+
+/// A time of the day as the API takes it: `22:00`.
+pub(super) fn time_of_day(typed: &str) -> anyhow::Result<String> {
+    let time = parse::time_of_day(typed).map_err(usage_error)?;
+    Ok(time.strftime("%H:%M").to_string())
+}
+
+/// A part of the day, such as `9-17` or `22:00-06:00`.
+pub(super) fn hours(typed: &str) -> anyhow::Result<[String; 2]> {
+    let both = typed.split_once(['-', '–']).or_else(|| typed.split_once(" to "));
+    let (start, end) = both.ok_or_else(|| {
+        CliError::usage(format!("invalid time range `{}`", escape(typed)), "use a range such as 09:00-17:00")
+    })?;
+    let time = |text: &str| match text.trim().trim_end_matches(":00").parse::<u8>() {
+        Ok(hour @ 0..=24) => Ok(format!("{:02}:00", hour % 24)),
+        _ => time_of_day(text.trim()),
+    };
+    Ok([time(start)?, time(end)?])
+}
+
+/// The local time zone. An invalid `TZ` is an error, as it would silently mean UTC.
+fn detect_zone() -> anyhow::Result<TimeZone> {
+    match (TimeZone::try_system(), session::env("TZ")) {
+        (Err(_), Some(tz)) => Err(CliError::usage(
+            format!("unknown time zone `{tz}` in TZ"),
+            "set TZ to a zone such as Europe/Berlin, or pass --zone",
+        )
+        .into()),
+        // Containers and small systems have no /etc/localtime, which means UTC.
+        (found, _) => Ok(found.unwrap_or(TimeZone::UTC)),
+    }
+}
+
+/// `Mon 5 Jan 09:00`
+pub(super) fn short_time(at: Timestamp, zone: &TimeZone) -> String {
+    Zone::from(zone.clone()).format_short(at)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[test]
+    fn schedule_zone_applies_unless_another_is_named() {
+        let now = Timestamp::parse("2026-12-18T17:48:00Z").unwrap();
+        let shown = |named| WallClock::of(named, Some("Asia/Tokyo"), now).map(|clock| clock.format(now));
+        assert_eq!(shown(None).unwrap(), "Sat 19 Dec 2026 02:48 Asia/Tokyo");
+        assert_eq!(shown(Some("schedule")).unwrap(), "Sat 19 Dec 2026 02:48 Asia/Tokyo");
+        assert_eq!(shown(Some("europe/berlin")).unwrap(), "Fri 18 Dec 2026 18:48 Europe/Berlin");
+        assert!(shown(Some("Europe/Berln")).is_err());
+    }
+}
