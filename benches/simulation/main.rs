@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use pd_base::clock::{Clock as _, SystemClock};
-use pd_kit::simulation::{self, Mode, Report, Tally, examine};
+use pd_simulator::{self, Mode, Report, Tally, examine};
 
 struct Arguments(Vec<String>);
 
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
     let from = arguments.number("--from", 1);
     if arguments.has("--trace") {
         for mode in modes {
-            let report = simulation::run(from, *mode, true);
+            let report = pd_simulator::run(from, *mode, true);
             println!("{}\n{mode:?} {:#?}\n{}", report.trace, report.tally, report.failures.join("\n"));
         }
         return ExitCode::SUCCESS;
@@ -112,7 +112,7 @@ fn run_seeds(mode: Mode, from: u64, seeds: u64, how: RunOptions) -> bool {
         if seed >= from + seeds || (!keep_going && !failed.lock().unwrap().is_empty()) {
             return;
         }
-        if restored && !simulation::restores(seed, mode) {
+        if restored && !pd_simulator::restores(seed, mode) {
             continue;
         }
         ran.fetch_add(1, Ordering::Relaxed);

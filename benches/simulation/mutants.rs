@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::thread;
 
 use pd_base::mutants::{self, Mutant};
-use pd_kit::simulation::{Mode, Report, run};
+use pd_simulator::{Mode, Report, run};
 
 /// How many seeds are compared for each bug. The test tier should use the one with the shortest run.
 const CANDIDATES: usize = 8;
@@ -45,7 +45,7 @@ pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>, 
 fn find(from: u64, seeds: u64, modes: &[Mode], restored: bool) -> Option<(u64, Mode, Report)> {
     let tries = (from..from + seeds).flat_map(|seed| modes.iter().map(move |mode| (seed, *mode)));
     tries
-        .filter(|(seed, mode)| !restored || pd_kit::simulation::restores(*seed, *mode))
+        .filter(|(seed, mode)| !restored || pd_simulator::restores(*seed, *mode))
         .map(|(seed, mode)| (seed, mode, run(seed, mode, false)))
         .filter(|(.., report)| !report.failures.is_empty())
         .take(CANDIDATES)

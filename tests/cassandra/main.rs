@@ -8,6 +8,8 @@ mod failures;
 mod first_use;
 mod guide;
 mod journal;
+#[path = "../server/move_helpers.rs"]
+mod move_helpers;
 mod moves;
 mod open;
 mod polling;

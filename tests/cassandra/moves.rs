@@ -1,11 +1,11 @@
 //! Moves an installation from SQLite to Cassandra and back.
 
+use crate::move_helpers::{new_move, run, run_until};
 use pd_base::config::Stores;
 use pd_kit::cluster::{Datacenter, Shared, shared};
 use pd_kit::conformance::content::{create_installation, in_files, on_cluster, stores};
 use pd_kit::conformance::moves::{
-    INCIDENT_TIMEOUT, failing_output, find_check, new_move, open_incident, open_incidents, read_marker, run,
-    run_until,
+    INCIDENT_TIMEOUT, failing_output, find_check, open_incident, open_incidents, read_marker,
 };
 use pd_kit::rig::Rig;
 use pd_server::offline::{self, Error, Phase};

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use pd_kit::generated::check_generated;
 use pd_kit::office::LIMIT;
 use pd_kit::production::write_certificate;
 use pd_kit::rig::Rig;
@@ -108,19 +109,6 @@ fn the_table_of_contents_lists_every_page() {
             name == "SUMMARY.md" || contents.contains(&format!("]({name})")),
             "docs/SUMMARY.md lacks {name}"
         );
-    }
-}
-
-/// Compares the part of a page after its marker.
-pub(crate) fn check_generated(name: &str, generated: &str) {
-    const MARKER: &str = "<!-- generated -->\n";
-    let path = root().join(name);
-    let page = fs::read_to_string(&path).unwrap();
-    let fresh = format!("{}{MARKER}{generated}", page.split_once(MARKER).unwrap().0);
-    if std::env::var_os("PD_UPDATE_REFERENCE").is_some() {
-        fs::write(&path, fresh).unwrap();
-    } else {
-        assert!(page == fresh, "{name} is stale: PD_UPDATE_REFERENCE=1 writes it");
     }
 }
 

@@ -1,7 +1,5 @@
-//! What tests and benchmarks share: the real program on a rig, doubles of other programs, Cassandra nodes, PostgreSQL, the
-//! simulation, and stores in memory.
-//!
-//! No part of it is in the program. Its own tests are in `tests/it`, since they need the program.
+//! What tests and benchmarks share: a rig that runs the real binary, mock servers, Cassandra nodes, PostgreSQL, and in-memory
+//! stores. None of it is part of the binary.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub mod archived;
@@ -11,13 +9,13 @@ pub mod cluster;
 pub mod conformance;
 pub mod datacenter;
 pub mod doubles;
+pub mod generated;
 pub mod memory;
 pub mod office;
 pub mod postgres;
 pub mod production;
 pub mod purge_fixture;
 pub mod rig;
-pub mod simulation;
 
 use std::path::{Path, PathBuf};
 

@@ -8,7 +8,7 @@ use std::thread;
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::mutants::{self, Mutant};
-use pd_kit::simulation::{Mode, run};
+use pd_simulator::{Mode, run};
 
 /// These modes share one installation, so a bug that one of them finds may be found by another.
 const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];

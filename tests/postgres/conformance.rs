@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::move_helpers::{new_move, run, run_until};
 use pd_kit::conformance::content::{create_installation, in_files, on_cluster, stores};
-use pd_kit::conformance::moves::{new_move, run, run_until};
 use pd_kit::conformance::stores::retrying;
 use pd_kit::conformance::{archive_model, journal_model, start_later};
 use pd_store::archive::Archive;

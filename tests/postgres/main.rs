@@ -8,6 +8,8 @@ mod conformance;
 mod failover;
 mod health;
 mod load_balancer;
+#[path = "../server/move_helpers.rs"]
+mod move_helpers;
 mod outages;
 mod retention;
 mod servers;

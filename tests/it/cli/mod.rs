@@ -4,7 +4,7 @@ mod actions;
 mod background_sender;
 mod commands;
 mod complete;
-mod config;
+mod config_check;
 mod contexts;
 mod conventions;
 mod deleting;

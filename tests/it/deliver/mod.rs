@@ -1,7 +1,5 @@
 //! The notification channels against mock servers: the outcome of an attempt, whatever the receiver does.
 
-mod email;
-mod email_oauth;
 mod gateway;
 mod notices;
 mod ntfy;
@@ -12,9 +10,7 @@ mod pushover;
 mod slack;
 mod teams;
 mod telegram;
-mod tls;
 pub(crate) mod twilio;
-mod webhook;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,5 +2,3 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod power_tests;
-mod replay;
-mod tests;

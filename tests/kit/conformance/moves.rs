@@ -2,12 +2,8 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::Poll;
 use std::time::Duration;
 
-use pd_base::config::Stores;
-use pd_server::offline::{self, Error, MoveRequest, MoveSummary, Progress};
 use pd_store::journal::{StoreUnusable, find_unusable};
 use pd_store::sqlite::journal::{Options, SqliteStore};
 use serde_json::Value;
@@ -57,37 +53,6 @@ pub fn run_checks(rig: &Rig, arguments: &[&str]) -> Vec<Value> {
 
 pub fn find_check<'a>(checks: &'a [Value], name: &str) -> &'a Value {
     checks.iter().find(|check| check["check"] == name).unwrap_or_else(|| panic!("no {name} in {checks:?}"))
-}
-
-pub fn new_move(from: &Stores, to: &Stores, data: &Path) -> MoveRequest {
-    MoveRequest { from: from.clone(), to: to.clone(), data: data.to_owned(), force: false }
-}
-
-pub async fn run(of: &MoveRequest) -> Result<MoveSummary, Error> {
-    offline::copy(of, &|_| ()).await
-}
-
-/// Runs a move, and cancels it once its progress satisfies `at`. Returns the result if the move ended before that.
-pub async fn run_until(
-    of: &MoveRequest,
-    at: impl Fn(Progress) -> bool + Send + Sync,
-) -> Option<Result<MoveSummary, Error>> {
-    let reached = AtomicBool::new(false);
-    let report = |progress| {
-        if at(progress) {
-            reached.store(true, Ordering::SeqCst);
-        }
-    };
-    // Polled whenever the move has waited for something.
-    let until = std::future::poll_fn(|_| match reached.load(Ordering::SeqCst) {
-        true => Poll::Ready(()),
-        false => Poll::Pending,
-    });
-    tokio::select! {
-        biased;
-        () = until => None,
-        done = offline::copy(of, &report) => Some(done),
-    }
 }
 
 pub async fn read_marker(data: &Path, file: &str) -> Option<StoreUnusable> {

@@ -1,0 +1,28 @@
+//! REST without sockets: the real router on a real state; the real rules execute the commands.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod access;
+mod actions;
+mod added_fields;
+mod addresses;
+mod analysis;
+mod analytics;
+mod answers;
+mod as_code;
+mod audit;
+mod catalog;
+mod client_compat;
+mod configuration;
+mod fixture;
+mod incidents;
+mod lists;
+mod openapi;
+mod orchestrations;
+mod pagerduty_tools;
+mod permission;
+mod privacy;
+mod rules;
+mod schedules;
+mod services;
+mod stream;
+mod teams;

@@ -1,0 +1,230 @@
+//! SMTP with OAuth 2.0: what the token endpoint and the relay receive, and when a token is renewed.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::outcome_text;
+use aws_lc_rs::encoding::{AsDer, Pkcs8V1Der};
+use aws_lc_rs::rsa::{KeyPair, KeySize};
+use aws_lc_rs::signature::{KeyPair as _, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use futures_util::future::join_all;
+use pd_base::clock::{SharedClock, VirtualClock};
+use pd_base::config::Reader;
+use pd_base::time::Timestamp;
+use pd_channels::{Settings, Transports};
+use pd_domain::channel::Channel;
+use pd_kit::doubles::http::{self, Reply};
+use pd_kit::doubles::smtp::{self, Extensions};
+use pd_pipeline::notify::fixture;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const FIRST: Reply = Reply::Text(r#"{"access_token":"first","expires_in":3600}"#);
+const SECOND: Reply = Reply::Text(r#"{"access_token":"second","expires_in":3600}"#);
+const MICROSOFT: &str = "provider = 'microsoft'\nclient_id = 'app'";
+const CLIENT_SECRET: (&str, &str) = ("client_secret_file", "s3cret&+");
+
+struct World {
+    relay: smtp::Server,
+    endpoint: http::Server,
+    folder: TempDir,
+    transports: Transports,
+}
+
+impl World {
+    /// `files` are the keys that name a file, each with its content.
+    fn try_start(keys: &str, files: &[(&str, &str)]) -> Result<Self, String> {
+        let relay =
+            smtp::Server::start_with(Extensions { others: &["AUTH LOGIN XOAUTH2"], ..Extensions::default() });
+        relay.set_valid_token("first");
+        let endpoint = http::Server::start();
+        endpoint.reply_with(FIRST);
+        let folder = tempfile::tempdir().unwrap();
+        let mut config = format!(
+            "[deliver]\nproxy = 'none'\n{}[deliver.email.oauth]\ntoken_url = '{}'\n{keys}\n",
+            relay.config(),
+            endpoint.url()
+        );
+        for (key, content) in files {
+            let path = folder.path().join(key);
+            fs::write(&path, format!("{content}\n")).unwrap();
+            config += &format!("{key} = '{}'\n", path.display());
+        }
+        let settings = Reader::new("pd.toml", &config)
+            .read(|top| Settings::read(&mut top.section("deliver"), None))
+            .map_err(|error| error.to_string())?;
+        let clock: SharedClock = Arc::new(VirtualClock::new(Timestamp::EPOCH));
+        let transports = Transports::new(&settings, &clock).map_err(|error| error.to_string())?;
+        Ok(Self { relay, endpoint, folder, transports })
+    }
+
+    fn start(keys: &str, files: &[(&str, &str)]) -> Self {
+        Self::try_start(keys, files).unwrap()
+    }
+
+    async fn send(&self) -> (&'static str, String) {
+        outcome_text(&self.transports.by_channel[&Channel::Email].send(&fixture::message()).await)
+    }
+
+    async fn assert_sent(&self) {
+        let (word, said) = self.send().await;
+        assert_eq!(word, "sent", "{said}");
+    }
+
+    /// The fields of each token request.
+    fn forms(&self) -> Vec<BTreeMap<String, String>> {
+        let requests = self.endpoint.requests();
+        requests
+            .iter()
+            .map(|request| url::form_urlencoded::parse(&request.body).into_owned().collect())
+            .collect()
+    }
+
+    fn advice(&self) -> String {
+        self.transports.statuses().remove(0).todo.unwrap_or_default()
+    }
+}
+
+async fn skip_minutes(minutes: u64) {
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_secs(minutes * 60)).await;
+    tokio::time::resume();
+}
+
+#[tokio::test]
+async fn client_credentials_token_is_shared_and_renewed_before_it_expires() {
+    let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+    join_all([world.assert_sent(), world.assert_sent(), world.assert_sent()]).await;
+    let expected = json!([{
+        "grant_type": "client_credentials",
+        "client_id": "app",
+        "client_secret": "s3cret&+",
+        "scope": "https://outlook.office365.com/.default",
+    }]);
+    assert_eq!(json!(world.forms()), expected);
+    let login = world.relay.mails().remove(0).login.unwrap();
+    assert_eq!(login, "XOAUTH2 user=pd@example.com\x01auth=Bearer first\x01\x01");
+
+    // The token is still valid, so a failed renewal stops no mail.
+    skip_minutes(55).await;
+    world.endpoint.reply_once_with(Reply::Status(503));
+    world.assert_sent().await;
+    assert_eq!(world.forms().len(), 2);
+
+    skip_minutes(1).await;
+    world.endpoint.reply_with(SECOND);
+    world.relay.set_valid_token("second");
+    world.assert_sent().await;
+    assert_eq!(world.relay.connections(), 5, "no login was rejected");
+}
+
+#[tokio::test]
+async fn a_rejected_token_is_renewed_once() {
+    let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+    world.assert_sent().await;
+    world.endpoint.reply_with(SECOND);
+    world.relay.set_valid_token("second");
+    world.assert_sent().await;
+    assert_eq!((world.forms().len(), world.relay.mails().len()), (2, 2));
+
+    skip_minutes(1).await;
+    world.relay.set_valid_token("never issued");
+    let (word, said) = world.send().await;
+    assert_eq!((word, world.forms().len()), ("retry", 3));
+    assert!(said.contains("535 5.7.8") && !said.contains("second"), "{said}");
+    assert!(world.advice().contains("is allowed to send as `username`"), "{}", world.advice());
+}
+
+#[tokio::test]
+async fn a_token_too_long_for_a_command_is_sent() {
+    let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+    let token = "x".repeat(2500);
+    world.endpoint.reply_with(Reply::Text(json!({"access_token": token}).to_string().leak()));
+    world.relay.set_valid_token(&token);
+    world.assert_sent().await;
+}
+
+#[tokio::test]
+async fn token_endpoint_errors_are_reported_and_a_new_secret_needs_no_restart() {
+    let expired = r#"{"error":"invalid_client","error_description":"AADSTS7000222: The secret is expired."}"#;
+    for (reply, reason, needs_change) in [
+        (Reply::Error(401, expired), "401: invalid_client: AADSTS7000222", true),
+        (Reply::Text("<html>"), "has no `access_token`", true),
+        (Reply::Status(503), "returned 503", false),
+        (Reply::Reset, "while requesting an OAuth token", false),
+    ] {
+        let world = World::start(MICROSOFT, &[CLIENT_SECRET]);
+        world.endpoint.reply_once_with(reply);
+        let (word, said) = world.send().await;
+        assert_eq!(word, "retry", "{said}");
+        assert!(said.contains(reason) && !said.contains("s3cret"), "{said}");
+        assert_eq!(world.advice().contains("[deliver.email.oauth]"), needs_change, "{said}");
+        assert_eq!(world.transports.statuses().remove(0).problem, Some(said));
+
+        fs::write(world.folder.path().join("client_secret_file"), "renewed").unwrap();
+        skip_minutes(1).await;
+        world.assert_sent().await;
+        assert_eq!(world.forms()[1]["client_secret"], "renewed");
+        assert_eq!(world.transports.statuses().remove(0).problem, None);
+    }
+}
+
+#[tokio::test]
+async fn a_new_refresh_token_is_saved_and_used() {
+    let world = World::start(MICROSOFT, &[("refresh_token_file", "old")]);
+    world
+        .endpoint
+        .reply_with(Reply::Text(r#"{"access_token":"first","expires_in":3600,"refresh_token":"new"}"#));
+    world.assert_sent().await;
+    assert_eq!(fs::read_to_string(world.folder.path().join("refresh_token_file")).unwrap(), "new\n");
+    skip_minutes(60).await;
+    world.assert_sent().await;
+    let forms = world.forms();
+    assert_eq!(forms[0]["grant_type"], "refresh_token");
+    assert_eq!([&forms[0]["refresh_token"], &forms[1]["refresh_token"]], ["old", "new"]);
+}
+
+#[tokio::test]
+async fn a_service_account_signs_an_assertion_for_the_mailbox() {
+    let key = KeyPair::generate(KeySize::Rsa2048).unwrap();
+    let der: Pkcs8V1Der<'static> = key.as_der().unwrap();
+    let label = "PRIVATE KEY";
+    let pem = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der.as_ref()));
+    let file = json!({"client_email": "pd@project.example", "private_key": pem}).to_string();
+    let world = World::start("provider = 'google'", &[("service_account_file", &file)]);
+    world.assert_sent().await;
+
+    let form = world.forms().remove(0);
+    assert_eq!(form["grant_type"], "urn:ietf:params:oauth:grant-type:jwt-bearer");
+    let (signed, signature) = form["assertion"].rsplit_once('.').unwrap();
+    UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, key.public_key().as_ref())
+        .verify(signed.as_bytes(), &URL_SAFE_NO_PAD.decode(signature).unwrap())
+        .unwrap();
+    let claims = URL_SAFE_NO_PAD.decode(signed.split_once('.').unwrap().1).unwrap();
+    let claims: Value = serde_json::from_slice(&claims).unwrap();
+    let issued_at = claims["iat"].as_u64().unwrap();
+    let expected = json!({
+        "iss": "pd@project.example",
+        "sub": "pd@example.com",
+        "scope": "https://mail.google.com/",
+        "aud": world.endpoint.url(),
+        "iat": issued_at,
+        "exp": issued_at + 3600,
+    });
+    assert_eq!(claims, expected);
+}
+
+#[tokio::test]
+async fn unusable_secret_files_are_reported_at_startup() {
+    for (keys, file, expected) in [
+        (MICROSOFT, ("client_secret_file", ""), "client_secret_file is empty"),
+        ("provider = 'google'", ("service_account_file", "{}"), "is not a service account key"),
+    ] {
+        let error = World::try_start(keys, &[file]).err().unwrap();
+        assert!(error.contains(expected), "{error}");
+    }
+}

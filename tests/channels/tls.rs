@@ -1,0 +1,157 @@
+//! E-mail over TLS: when it is used, which certificates are checked, and when a password is sent.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::{clock, outcome_text};
+use pd_channels::email::{Email, Login, Password};
+use pd_kit::doubles::smtp::{Behaviour, Extensions, Phase, Server};
+use pd_pipeline::notify::fixture;
+use pd_pipeline::notify::transport::Transport;
+use rcgen::{CertifiedKey, generate_simple_self_signed};
+use tokio_rustls::rustls::ServerConfig;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::sign::{self, SingleCertAndKey};
+
+use super::email::config;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A server certificate for 127.0.0.1, and the CA that signed it.
+fn certificate() -> (Arc<ServerConfig>, Vec<u8>) {
+    let CertifiedKey { cert, signing_key } =
+        generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
+    let key = PrivateKeyDer::try_from(signing_key.serialize_der()).unwrap();
+    let server = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![cert.der().clone()], key)
+        .unwrap();
+    (Arc::new(server), cert.pem().into_bytes())
+}
+
+struct Case {
+    scheme: &'static str,
+    /// Whether the relay supports TLS; with `implicit`, from the first byte.
+    tls: bool,
+    implicit: bool,
+    trusted: bool,
+    login: bool,
+}
+
+/// Returns the outcome, and whether the mail came over TLS.
+async fn check(case: Case) -> (String, Option<bool>) {
+    let (tls, authority) = certificate();
+    let tls = case.tls.then_some(tls);
+    let server =
+        Server::start_with(Extensions { tls, implicit: case.implicit, auth: case.login, others: &[] });
+    let mut config = config(&[format!("{}://{}", case.scheme, server.address())], TIMEOUT);
+    let password = Password::from_file_text("secret\n");
+    config.relays[0].login = case.login.then(|| Login::Password { user: "ann".to_owned(), password });
+    config.ca_pem = case.trusted.then_some(authority);
+    let (word, said) = outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
+    let mails = server.mails();
+    if let Some(mail) = mails.first() {
+        // base64 of NUL ann NUL secret
+        let login = case.login.then(|| "PLAIN AGFubgBzZWNyZXQ=".to_owned());
+        assert_eq!(mail.login, login);
+    }
+    let said = said.replace(&format!("{}://{}", case.scheme, server.address()), "RELAY");
+    (format!("{word}: {said}"), mails.first().map(|mail| mail.over_tls))
+}
+
+#[tokio::test]
+async fn plain_is_protected_when_the_relay_offers_it() {
+    let case = |tls, login, trusted| Case { scheme: "smtp", tls, implicit: false, trusted, login };
+    assert_eq!(check(case(false, false, false)).await.1, Some(false));
+    assert_eq!(check(case(true, false, false)).await.1, Some(true), "no certificate is asked for");
+    assert_eq!(check(case(true, true, true)).await.1, Some(true));
+    let (said, _) = check(case(true, true, false)).await;
+    assert!(
+        said.starts_with("retry: RELAY, while starting TLS: "),
+        "a password goes to a known relay only: {said}"
+    );
+    assert_eq!(check(case(false, true, false)).await.1, Some(false), "to this machine itself");
+}
+
+#[tokio::test]
+async fn starttls_is_insisted_on() {
+    let case = |tls, trusted| Case { scheme: "smtp+starttls", tls, implicit: false, trusted, login: false };
+    assert_eq!(check(case(true, true)).await.1, Some(true));
+    let (said, _) = check(case(true, false)).await;
+    assert!(said.starts_with("retry: RELAY, while starting TLS: "), "{said}");
+    let (said, _) = check(case(false, true)).await;
+    assert_eq!(said, "retry: RELAY, while starting TLS: the relay does not offer STARTTLS");
+}
+
+#[tokio::test]
+async fn implicit_tls_is_checked() {
+    let case = |implicit, trusted, login| Case { scheme: "smtps", tls: true, implicit, trusted, login };
+    assert_eq!(check(case(true, true, true)).await.1, Some(true));
+    assert_eq!(check(case(true, true, false)).await.1, Some(true));
+    for (implicit, trusted) in [(true, false), (false, true)] {
+        let (said, _) = check(case(implicit, trusted, false)).await;
+        assert!(said.starts_with("retry: RELAY, while connecting: "), "{said}");
+    }
+}
+
+/// What `openssl x509 -req` makes without extensions.
+const VERSION_1_CERTIFICATE: &str = "\
+-----BEGIN CERTIFICATE-----
+MIIBGjCBwQIUAIruKa09GlgCZgH1qU2O/bsAyo8wCgYIKoZIzj0EAwIwEDEOMAwG
+A1UEAwwFcmVsYXkwHhcNMjYxMjMwMjE1NjQ0WhcNMjYxMjMxMjE1NjQ0WjAQMQ4w
+DAYDVQQDDAVyZWxheTBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABAeBxh6RW0cT
+2Uf7KdECdkzhVQg+PQkB1AJ5j8dRgE2yDeWo0ZTN4HFJFVhHepu4jBpsNUZUe+B6
+8lWSwuxvv20wCgYIKoZIzj0EAwIDSAAwRQIgDTVAf+JN3JSpNdHOx7j14jsqszs5
+Bx902MB43n1UG8QCIQDjALl8xkTRYm4PfKYLc43i8dbASZJEYcWAZXBqnO8m3Q==
+-----END CERTIFICATE-----
+";
+
+#[tokio::test]
+async fn a_version_1_certificate_is_accepted_without_a_login() {
+    let provider = Arc::new(aws_lc_rs::default_provider());
+    // Any key will do, since nothing about the certificate is checked.
+    let key = PrivateKeyDer::try_from(rcgen::KeyPair::generate().unwrap().serialize_der()).unwrap();
+    let certified = sign::CertifiedKey::new(
+        vec![CertificateDer::from_pem_slice(VERSION_1_CERTIFICATE.as_bytes()).unwrap()],
+        provider.key_provider.load_private_key(key).unwrap(),
+    );
+    let tls = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
+    let server = Server::start_with(Extensions { tls: Some(Arc::new(tls)), ..Extensions::default() });
+    let email = Email::new(config(&[server.url()], TIMEOUT), clock()).unwrap();
+    let (word, said) = outcome_text(&email.send(&fixture::message()).await);
+    assert_eq!(word, "sent", "{said}");
+    assert!(server.mails()[0].over_tls);
+}
+
+#[tokio::test]
+async fn broken_starttls_falls_back_to_plain_text_only_where_tls_is_optional() {
+    for behaviour in [
+        // The mock hangs up on the handshake, which is not text, as old relays do without a common cipher.
+        Behaviour::Answer("220 go ahead"),
+        Behaviour::Answer("454 4.7.0 TLS not available due to local problem"),
+        Behaviour::Close,
+    ] {
+        for (scheme, has_login, expected) in
+            [("smtp", false, "sent"), ("smtp", true, "retry"), ("smtp+starttls", false, "retry")]
+        {
+            let server =
+                Server::start_with(Extensions { auth: true, others: &["STARTTLS"], ..Extensions::default() });
+            server.set_behaviour(Phase::StartTls, behaviour);
+            let mut config = config(&[format!("{scheme}://{}", server.address())], TIMEOUT);
+            let password = Password::from_file_text("secret");
+            config.relays[0].login = has_login.then(|| Login::Password { user: "ann".to_owned(), password });
+            let (word, said) =
+                outcome_text(&Email::new(config, clock()).unwrap().send(&fixture::message()).await);
+            assert_eq!(word, expected, "{scheme} {behaviour:?}: {said}");
+            assert_eq!(server.mails().len(), usize::from(expected == "sent"), "{scheme} {behaviour:?}");
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! Entries that earlier releases have written stay readable and keep their meaning. Never change a file here; a new
+//! format gets its own directory.
+//!
+//! The `more` files contain facts and commands that the recorded session did not produce.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use pd_base::time::Timestamp;
+use pd_domain::command::{Command, Operation};
+use pd_domain::incidents::evolve::evolve;
+use pd_domain::incidents::fact::Fact;
+use pd_domain::incidents::snapshot;
+use pd_domain::incidents::state::State;
+use pd_domain::notice::Notice;
+use pd_domain::notify;
+use pd_pipeline::door::{self, DoorRegistration};
+use pd_pipeline::stage::{Body, FORMAT};
+use pd_senders::events_v2;
+use pd_store::journal::{Entry, JournalName, Seq};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use strum::VariantNames as _;
+use uuid::Uuid;
+
+fn golden_dir() -> PathBuf {
+    pd_kit::in_repository("tests/golden/1")
+}
+
+/// The file is in the directory of the first format, unless its name starts with another directory.
+fn lines(file: &str) -> Vec<String> {
+    let path = if file.contains('/') { golden_dir().with_file_name(file) } else { golden_dir().join(file) };
+    let text = fs::read_to_string(path).unwrap();
+    text.lines().map(str::to_owned).collect()
+}
+
+/// Reads bytes, as the server does. `from_str` would compile a second copy of every deserializer.
+fn parse<T: DeserializeOwned>(line: &str) -> T {
+    serde_json::from_slice(line.as_bytes()).unwrap()
+}
+
+fn stored(record: &impl Serialize) -> Value {
+    serde_json::from_slice(&serde_json::to_vec(record).unwrap()).unwrap()
+}
+
+fn entry(body: &str) -> Entry {
+    let body = Bytes::from(body.to_owned());
+    Entry { id: Uuid::nil(), writer: Uuid::nil(), at: Timestamp::EPOCH, format: FORMAT, body }
+}
+
+/// Reads a stage's entries, and checks that writing them again gives the same JSON.
+fn read_facts<F: Serialize + DeserializeOwned>(files: &[&str], log: &JournalName) -> Vec<F> {
+    let mut facts = Vec::new();
+    for (at, line) in files.iter().flat_map(|file| lines(file)).enumerate() {
+        let body = Body::<F>::decode(log, Seq(at as u64), &entry(&line)).unwrap();
+        let again: Value = serde_json::from_slice(&body.encode()).unwrap();
+        assert_eq!(again, serde_json::from_str::<Value>(&line).unwrap(), "{log} entry {at}");
+        facts.extend(body.facts);
+    }
+    facts
+}
+
+/// The names of an enum's variants, read from its source, so that a test notices a new one.
+fn variant_names(source: &str, of: &str) -> BTreeSet<String> {
+    let source = fs::read_to_string(pd_kit::in_repository(source)).unwrap();
+    let body = source.split_once(&format!("pub enum {of} {{\n")).unwrap().1.split_once("\n}\n").unwrap().0;
+    let name = |line: &str| {
+        let name =
+            line.strip_prefix("    ").filter(|rest| rest.starts_with(|c: char| c.is_ascii_uppercase()))?;
+        Some(name.split(|c: char| !c.is_alphanumeric()).next().unwrap().to_owned())
+    };
+    body.lines().filter_map(name).collect()
+}
+
+fn names(all: &[&str]) -> BTreeSet<String> {
+    all.iter().map(|name| (*name).to_owned()).collect()
+}
+
+fn serialized_names<T: Serialize>(values: &[T]) -> BTreeSet<String> {
+    let name = |value: &T| match serde_json::to_value(value).unwrap() {
+        Value::Object(object) => object.keys().next().unwrap().clone(),
+        other => other.as_str().unwrap().to_owned(),
+    };
+    values.iter().map(name).collect()
+}
+
+#[test]
+fn facts_of_incidents_are_read_and_mean_what_they_meant() {
+    let facts: Vec<Fact> = read_facts(
+        &[
+            "incidents.jsonl",
+            "more-incidents.jsonl",
+            "schedules-incidents.jsonl",
+            "closes-incidents.jsonl",
+            "configured-incidents.jsonl",
+            "covered-incidents.jsonl",
+            "2/incidents.jsonl",
+            "2/taken-incidents.jsonl",
+            "3/links-incidents.jsonl",
+            "4/contacts-incidents.jsonl",
+            "4/objects-incidents.jsonl",
+            "4/webhooks-incidents.jsonl",
+            "4/answers-incidents.jsonl",
+            "4/notices-incidents.jsonl",
+            "5/senders-incidents.jsonl",
+            "5/moving-in-incidents.jsonl",
+            "6/responders-incidents.jsonl",
+            "6/mail-incidents.jsonl",
+            "6/consent-incidents.jsonl",
+            "6/answers-incidents.jsonl",
+            "6/order-incidents.jsonl",
+            "6/production-incidents.jsonl",
+            "6/team-incidents.jsonl",
+            "7/format-incidents.jsonl",
+            "7/outages-incidents.jsonl",
+            "7/cursors-incidents.jsonl",
+            "7/catalog-incidents.jsonl",
+            "7/response-incidents.jsonl",
+            "7/history-incidents.jsonl",
+            "8/format-incidents.jsonl",
+            "8/paging-incidents.jsonl",
+        ],
+        &JournalName::incidents(),
+    );
+    assert_eq!(serialized_names(&facts), names(Fact::VARIANTS));
+    let mut state = State::default();
+    for fact in &facts {
+        evolve(&mut state, fact);
+    }
+    let account = state.account.as_ref().unwrap();
+    assert_eq!((account.epoch, state.incidents_total, state.quarantined_total), (1, 3, 1));
+    assert_eq!((state.users.len(), state.services.len(), state.policies.len()), (1, 1, 1));
+    assert!(state.doors.is_empty());
+    let first = state.incidents.values().next().unwrap();
+    assert_eq!(first.title.as_ref(), "disk very full");
+    assert_eq!(first.alerts[0].events, 4);
+    assert_eq!((state.schedules.len(), state.feeds.len(), state.calendars.len()), (1, 1, 1));
+    let schedule = state.schedules.values().next().unwrap();
+    assert_eq!((schedule.name.as_ref(), schedule.layers.len(), schedule.overrides.len()), ("Nights", 2, 1));
+    assert_eq!((state.audit.iter().count(), state.audit_total), (2, 2));
+    assert_eq!((state.webhooks.len(), state.business_services.len(), state.tags.len()), (1, 1, 1));
+    assert!(first.conference_bridge.is_some());
+    let restored = snapshot::restore(snapshot::records(&state));
+    assert_eq!(restored, state);
+}
+
+#[test]
+fn snapshots_of_incidents_are_read() {
+    let mut records = lines("snapshot-incidents.jsonl");
+    records.extend(lines("schedules-snapshot.jsonl"));
+    records.extend(lines("configured-snapshot.jsonl"));
+    records.extend(lines("2/snapshot-incidents.jsonl"));
+    records.extend(lines("2/taken-snapshot.jsonl"));
+    records.extend(lines("3/links-snapshot.jsonl"));
+    records.extend(lines("6/answers-snapshot.jsonl"));
+    records.extend(lines("6/production-snapshot.jsonl"));
+    records.extend(lines("6/team-snapshot.jsonl"));
+    records.extend(lines("7/format-snapshot.jsonl"));
+    records.extend(lines("7/history-snapshot.jsonl"));
+    records.extend(lines("8/format-snapshot.jsonl"));
+    let parsed: Vec<snapshot::Record> = records.iter().map(|line| parse(line)).collect();
+    let again: Vec<Value> = parsed.iter().map(stored).collect();
+    let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
+    assert_eq!(again, before);
+    let state = snapshot::restore(parsed.into_iter());
+    assert_eq!((state.incidents_total, state.incidents.len(), state.users.len()), (3, 3, 1));
+    assert_eq!((state.schedules.len(), state.round_robin.len(), state.feeds.len()), (1, 1, 1));
+    assert_eq!(state.late_updates[&1].message.as_ref(), "the cause was DNS");
+    let deleted = state.resolve_schedule_by_id("PSCHED1".parse().unwrap()).unwrap();
+    let former = deleted.on_call(Timestamp::from_millis(1_798_450_000_000)).unwrap().user;
+    assert_eq!(state.user_name(former).map(|name| &**name), Some("Former User"));
+    assert_eq!(state.absences.of(*state.users.keys().next().unwrap()).len(), 1);
+}
+
+#[test]
+fn facts_of_notifications_are_read() {
+    let files = [
+        "notify.jsonl",
+        "more-notify.jsonl",
+        "2/notify.jsonl",
+        "4/answers-notify.jsonl",
+        "4/checks-notify.jsonl",
+        "6/answers-notify.jsonl",
+        "6/windows-notify.jsonl",
+        "8/paging-notify.jsonl",
+    ];
+    let facts: Vec<notify::Fact> = read_facts(&files, &JournalName::notify());
+    assert_eq!(serialized_names(&facts), variant_names("src/domain/notify/fact.rs", "Fact"));
+    assert_eq!(
+        notify::Fact::VARIANTS.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>(),
+        serialized_names(&facts)
+    );
+}
+
+/// The records are in the order in which a state writes them.
+#[test]
+fn snapshots_of_notifications_are_read() {
+    let read = |lines: &[String]| -> notify::state::State {
+        notify::snapshot::restore(lines.iter().map(|line| parse(line)))
+    };
+    let write = |state: &notify::state::State| -> Vec<Value> {
+        notify::snapshot::records(state).map(|record| stored(&record)).collect()
+    };
+    let records = lines("4/answers-snapshot-notify.jsonl");
+    let state = read(&records);
+    assert_eq!((state.pages.len(), state.notifications.len(), state.awaited_reports.len()), (3, 1, 2));
+    let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
+    assert_eq!(write(&state), before);
+    // In earlier formats, a bundling window held back every notification.
+    let window = r#"{"Window":[["email","PUJ8JN8"],1795304352000]}"#;
+    let state = read(&[window.to_owned()]);
+    assert_eq!(state.bundle_windows.len(), 2);
+    assert!(write(&state).contains(&serde_json::from_str(window).unwrap()));
+}
+
+#[test]
+fn commands_are_read() {
+    let commands: Vec<Command> = [
+        "commands.jsonl",
+        "more-commands.jsonl",
+        "schedules-commands.jsonl",
+        "configured-commands.jsonl",
+        "owned-commands.jsonl",
+        "2/commands.jsonl",
+        "3/links-commands.jsonl",
+        "4/contacts-commands.jsonl",
+        "4/objects-commands.jsonl",
+        "4/webhooks-commands.jsonl",
+        "4/answers-commands.jsonl",
+        "5/moving-in-commands.jsonl",
+        "6/consent-commands.jsonl",
+        "6/answers-commands.jsonl",
+        "6/production-commands.jsonl",
+        "6/team-commands.jsonl",
+        "6/app-commands.jsonl",
+        "7/credentials-commands.jsonl",
+        "7/catalog-commands.jsonl",
+        "7/response-commands.jsonl",
+    ]
+    .iter()
+    .flat_map(|file| lines(file))
+    .map(|line| parse(&line))
+    .collect();
+    let operations: Vec<_> = commands.iter().map(|command| &command.operation).collect();
+    assert_eq!(serialized_names(&operations), names(Operation::VARIANTS));
+}
+
+#[test]
+fn notices_are_read() {
+    let notices: Vec<Notice> = [
+        "6/team-notices.jsonl",
+        "7/credentials-notices.jsonl",
+        "7/response-notices.jsonl",
+        "7/history-notices.jsonl",
+    ]
+    .into_iter()
+    .flat_map(lines)
+    .map(|line| parse(&line))
+    .collect();
+    assert_eq!(serialized_names(&notices).len(), variant_names("src/domain/notice.rs", "Notice").len());
+}
+
+#[test]
+fn doors_are_read() {
+    let batch = fs::read(golden_dir().join("events.bin")).unwrap();
+    let events: Vec<_> = door::records(&batch).map(Result::unwrap).collect();
+    assert_eq!(events.len(), 6);
+    for event in &events {
+        assert_eq!(event.head.len, event.body.len());
+        events_v2::read(event.body, None, event.head.routing_key.is_some()).unwrap();
+    }
+    let mut again = Vec::new();
+    for event in &events {
+        door::encode(&event.head, event.body, &mut again);
+    }
+    assert_eq!(again, batch);
+    for line in lines("index.jsonl") {
+        serde_json::from_str::<DoorRegistration>(&line).unwrap();
+    }
+}
+
+#[test]
+fn the_privacy_fields_of_format_8_are_read_and_written_unchanged() {
+    assert_eq!(read_facts::<Fact>(&["8/privacy-incidents.jsonl"], &JournalName::incidents()).len(), 3);
+}

@@ -1,0 +1,6 @@
+//! The stage loop, the background jobs and the storage formats, on an in-memory store and a virtual clock.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod golden;
+mod purge;
+mod stage;

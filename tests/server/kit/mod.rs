@@ -1,0 +1,4 @@
+//! Checks of the test kit itself.
+
+mod replay_benchmark;
+mod waiting;

@@ -1,0 +1,8 @@
+//! The server's configuration, and its offline operations: backup, restore, recovery and moves between stores.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod config;
+mod kit;
+mod move_helpers;
+mod moves;
+mod offline;

@@ -1,0 +1,196 @@
+//! What may happen to messages: sent only by the process that claimed them, in time, and only once where the receiver
+//! cannot detect repeats.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{NotifyOutcome, PageId, Status};
+use pd_domain::incidents;
+use pd_domain::incidents::fact::{PublishedEvent, UserPaged};
+use pd_domain::notify::state::State;
+use pd_domain::notify::{Fact, NotificationId};
+use pd_domain::user::Channel;
+use pd_pipeline::notify::transport::{AboutIncident, Message};
+use pd_store::journal::Seq;
+use uuid::Uuid;
+
+use crate::providers::id_of;
+
+#[derive(Clone, Default)]
+pub(super) struct MessageChecks {
+    /// The incident and the time of each page.
+    paged: BTreeMap<PageId, (Option<IncidentNumber>, Timestamp)>,
+    planned: BTreeSet<PageId>,
+    /// The last claim of each notification by each process.
+    claims: BTreeMap<(NotificationId, Uuid), Arc<Claim>>,
+    /// How often providers accepted each notification.
+    accepted: BTreeMap<NotificationId, u32>,
+    /// How often each notification was handed to a provider.
+    handed: BTreeMap<NotificationId, u32>,
+    /// Notifications that were handed over in a period that a restore has lost.
+    lost: BTreeSet<NotificationId>,
+    /// The processes of that period.
+    ended: BTreeSet<Uuid>,
+}
+
+struct Claim {
+    ids: Vec<NotificationId>,
+    deadline: Timestamp,
+    seq: Seq,
+}
+
+impl MessageChecks {
+    /// Everything since `then` was lost, and these processes have ended; but messages that were sent stay sent.
+    pub(super) fn lost_since(&mut self, then: &Self, ended: impl Iterator<Item = Uuid>) {
+        let before = |id| then.handed.get(id).copied().unwrap_or(0);
+        let lost: Vec<_> = self.handed.iter().filter(|(id, n)| **n > before(id)).map(|(id, _)| *id).collect();
+        self.lost.extend(lost);
+        self.ended.extend(ended);
+        self.paged.clone_from(&then.paged);
+        self.planned.clone_from(&then.planned);
+    }
+
+    /// A process hands over a message, whose claim may have been lost.
+    pub(super) fn record_handover(&mut self, process: Uuid, message: &Message) {
+        let claim = self.claims.get(&(id_of(message), process)).map(|claim| claim.ids.clone());
+        for id in claim.unwrap_or_else(|| vec![id_of(message)]) {
+            *self.handed.entry(id).or_default() += 1;
+        }
+    }
+
+    /// The incidents stage pages a user.
+    pub(super) fn paged(&mut self, page: &UserPaged) {
+        self.paged.insert(page.page, (page.number, page.at));
+    }
+
+    /// The incidents stage publishes events to so many subscribers.
+    pub(super) fn published(&mut self, to: usize, events: &[PublishedEvent], first: PageId, at: Timestamp) {
+        let numbers = events.iter().flat_map(|event| std::iter::repeat_n(event.0, to));
+        for (n, number) in (first.n()..).zip(numbers) {
+            self.paged.insert(PageId::new(first.epoch(), n), (number, at));
+        }
+    }
+
+    /// The pages made before `since` that the notify stage has not planned.
+    pub(super) fn unplanned(&self, since: Timestamp) -> Vec<PageId> {
+        let before = self.paged.iter().filter(|(_, (_, at))| *at < since);
+        before.map(|(page, _)| *page).filter(|page| !self.planned.contains(page)).collect()
+    }
+
+    /// Checks a fact against the state before it.
+    pub(super) fn check_fact(&mut self, state: &State, fact: &Fact, seq: Seq) -> Option<String> {
+        match fact {
+            Fact::PagePlanned(page) => {
+                if !self.paged.contains_key(&page.page) {
+                    return Some(format!(
+                        "page {:?} is planned, but the incidents stage did not make it",
+                        page.page
+                    ));
+                }
+                (!self.planned.insert(page.page)).then(|| format!("page {:?} is planned twice", page.page))
+            }
+            Fact::NotificationsClaimed { ids, process, deadline, .. } => {
+                let claim = Arc::new(Claim { ids: ids.clone(), deadline: *deadline, seq });
+                for id in ids {
+                    self.claims.insert((*id, *process), Arc::clone(&claim));
+                }
+                let is_planned = |id: &&NotificationId| {
+                    state.notifications.get(*id).is_some_and(|message| message.is_planned())
+                };
+                let wrong = ids.iter().find(|id| !is_planned(id));
+                wrong.map(|id| format!("notification {id} is claimed, but is not waiting"))
+            }
+            Fact::NotificationEnded { id, outcome, .. } => {
+                if !state.notifications.contains_key(id) {
+                    return Some(format!("notification {id} ends, but was not open"));
+                }
+                let sent = matches!(outcome, NotifyOutcome::Sent { .. });
+                (sent && !self.accepted.contains_key(id))
+                    .then(|| format!("notification {id} is recorded as sent, but no provider accepted it"))
+            }
+            Fact::NotificationPostponed { ids, .. } => {
+                let wrong = ids.iter().find(|id| {
+                    let tells =
+                        state.notifications.get(*id).is_some_and(|m| m.contact.channel.spec().deduplicates);
+                    !tells && self.accepted.contains_key(id)
+                });
+                wrong.map(|id| format!("notification {id} is to be sent again, but was accepted"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Checks a message that is handed over now, by the process's own clock and knowledge.
+    pub(super) fn check_send(
+        &self,
+        process: Uuid,
+        message: &Message,
+        now: Timestamp,
+        known: Option<&incidents::state::State>,
+    ) -> Vec<String> {
+        let Some(claim) = self.claims.get(&(id_of(message), process)) else {
+            return vec![format!("message {} is sent without a claim", id_of(message))];
+        };
+        if now > claim.deadline {
+            let late = now.since(claim.deadline);
+            return vec![format!(
+                "message {} is sent {} ms after the deadline of its claim in notify {}",
+                id_of(message),
+                late.as_millis(),
+                claim.seq
+            )];
+        }
+        if let Some(id) =
+            self.contained_notifications(claim, message).into_iter().find(|id| self.lost.contains(id))
+        {
+            return vec![format!(
+                "notification {id} is sent again: it was sent in the period that the restore lost"
+            )];
+        }
+        let over = |about: &&AboutIncident| {
+            let known = known.and_then(|state| state.incidents.get(&about.incident.number));
+            about.purpose.escalates() && known.is_some_and(|incident| incident.status != Status::Triggered)
+        };
+        let over = message.about().iter().find(over);
+        let says = |about: &AboutIncident| {
+            let number = about.incident.number;
+            format!("message {} is sent about #{number}, which the process knows to be over", id_of(message))
+        };
+        over.map(says).into_iter().collect()
+    }
+
+    /// Checks a message that a provider accepts.
+    pub(super) fn check_accepted(
+        &mut self,
+        process: Uuid,
+        channel: Channel,
+        message: &Message,
+    ) -> Vec<String> {
+        let Some(claim) = self.claims.get(&(id_of(message), process)) else { return Vec::new() };
+        // What was on its way when the restore lost that period is only counted: its sender could not know.
+        let ended = self.ended.contains(&process);
+        let ids = if ended { claim.ids.clone() } else { self.contained_notifications(claim, message) };
+        let mut found = Vec::new();
+        for id in ids {
+            let times = self.accepted.entry(id).or_default();
+            *times += 1;
+            if *times > 1 && !ended && !channel.spec().deduplicates {
+                found.push(format!("notification {id} was sent {times} times by {channel:?}"));
+            }
+        }
+        found
+    }
+
+    /// The claimed notifications that this message contains.
+    fn contained_notifications(&self, claim: &Claim, message: &Message) -> Vec<NotificationId> {
+        let about = |id: &&NotificationId| {
+            let number = self.paged.get(&id.page()).and_then(|(number, _)| number.as_ref());
+            // A notice is a message of its own.
+            (number.is_none() && **id == id_of(message))
+                || message.about().iter().any(|about| Some(&about.incident.number) == number)
+        };
+        claim.ids.iter().filter(about).copied().collect()
+    }
+}

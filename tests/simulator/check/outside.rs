@@ -1,0 +1,110 @@
+//! What people, providers and receivers have done, compared with the journals. A restore takes none of it back.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_api::sha256_hex;
+use pd_base::time::Timestamp;
+use pd_domain::forward::queue::QueuedEvent;
+use pd_domain::incidents::fact::Fact;
+use pd_store::journal::JournalName;
+
+use super::Checker;
+use crate::people::Written;
+use crate::simulation_run::machine_name;
+use crate::trace::Trace;
+
+/// How long answers, reports and events may be on their way when all works: takeovers and back-off take time.
+const WAY_MAX: Duration = Duration::from_secs(90);
+
+#[derive(Clone, Default)]
+pub(super) struct Outside {
+    /// By their stored ids.
+    written: BTreeMap<Arc<str>, Written>,
+    /// The ids of the answers that each polled provider lists, and since when.
+    listed: BTreeMap<&'static str, Vec<(String, Timestamp)>>,
+    /// The receipts of the messages that did not arrive, and since when their provider says so.
+    undelivered: Vec<(Arc<str>, Timestamp)>,
+}
+
+/// As journals have it.
+fn stored_id(id: &str) -> Arc<str> {
+    sha256_hex(&format!("answer:0:{id}")).into()
+}
+
+impl Checker {
+    pub(crate) fn record_written(&mut self, answer: Written) {
+        self.outside.written.insert(stored_id(&answer.id), answer);
+    }
+
+    pub(crate) fn record_listed(&mut self, provider: &'static str, id: &str) {
+        let now = self.true_now();
+        self.outside.listed.entry(provider).or_default().push((id.to_owned(), now));
+    }
+
+    pub(crate) fn record_undelivered(&mut self, receipt: &str) {
+        let now = self.true_now();
+        self.outside.undelivered.push((receipt.into(), now));
+    }
+
+    /// A writer is told the result of an answer that was passed on at this time.
+    pub(crate) fn check_answer_confirmed(&mut self, trace: &Trace, asked_at: Duration, id: &str) {
+        if self.live_restore.is_none()
+            && asked_at > self.lost_until
+            && !self.answers.is_decided(&stored_id(id))
+        {
+            self.fail(trace, format!("answer {id} was confirmed, but is not decided"));
+        }
+    }
+
+    /// The receiver of the forward takes an event.
+    pub(crate) fn check_forwarded(&mut self, trace: &Trace, machine: usize, event: &QueuedEvent) {
+        trace.log(machine_name(machine), event.at.as_millis(), || {
+            format!("forwards {:?} of {} at {}", event.action, event.dedup_key, event.at)
+        });
+        if self.live_restore.is_none() {
+            self.tally.forwarded += 1;
+            let found = self.forwards.check_received(event, self.clocks_are_true);
+            self.fail_all(trace, Vec::from_iter(found));
+        }
+    }
+
+    /// Checks that the position of polling passes only answers that are decided.
+    pub(super) fn check_position(&self, fact: &Fact) -> Option<String> {
+        let Fact::PollChanged { provider, poll } = fact else { return None };
+        let position = poll.position.as_ref()?.parse().ok()?;
+        let mut passed = self.outside.listed.get(&**provider)?.iter().take(position);
+        let (id, _) = passed.find(|(id, _)| !self.answers.is_decided(&stored_id(id)))?;
+        Some(format!("the position of {provider} moves to {position}, but answer {id} is not decided"))
+    }
+
+    /// The checks that need both journals up to their ends.
+    pub(super) fn check_both_journals(&mut self, trace: &Trace) {
+        let mut found = self.answers.check_decisions(&self.outside.written);
+        let incidents_read = self.notify.cursor(&JournalName::incidents()).next;
+        let notify_read = self.incidents.cursor(&JournalName::notify()).next;
+        found.extend(self.reports.dead_ends(self.notify.state(), incidents_read, notify_read));
+        self.fail_all(trace, found);
+    }
+
+    /// What has not arrived, in either direction, after a long time without faults.
+    pub(super) fn lost_on_the_way(&self) -> Vec<String> {
+        let before = self.true_now().minus(WAY_MAX);
+        let listed = self.outside.listed.values().flatten();
+        let undecided = listed.filter(|(id, at)| *at < before && !self.answers.is_decided(&stored_id(id)));
+        let undelivered = self.outside.undelivered.iter();
+        let unreported = undelivered
+            .filter(|(receipt, at)| *at < before && self.reports.counts_as_sent(receipt, self.epoch()));
+        undecided
+            .map(|(id, _)| format!("answer {id} was never decided"))
+            .chain(
+                unreported.map(|(receipt, _)| {
+                    format!("message {receipt} did not arrive, but still counts as sent")
+                }),
+            )
+            .chain(self.forwards.missing(before))
+            .chain(self.subscriptions.missing(before))
+            .collect()
+    }
+}

@@ -1,0 +1,5 @@
+//! The journal and archive traits on SQLite and in memory. PostgreSQL and Cassandra have their own tiers.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod archive;
+mod journal;
