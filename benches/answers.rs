@@ -8,16 +8,17 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::answer::conversation::{About, Delivery, MessageNote, SentMessage};
-use pd_domain::answer::{Address, Answer, AnswerGrant, Choice, Said, Writer};
 use pd_domain::command::{CommandOutput, NewIncident, Operation};
+use pd_domain::decide::decide;
+use pd_domain::decide::input::Input;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Status;
-use pd_domain::incidents::decide::decide;
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::State;
+use pd_domain::notification::answer::conversation::{About, Delivery, MessageNote, SentMessage};
+use pd_domain::notification::answer::{Answer, AnswerGrant, Choice, Said, Writer};
 use pd_domain::notify;
+use pd_domain::state::State;
 use pd_domain::user::Role;
+use pd_domain::user::consent::Address;
 use pd_kit::bench::rules::{NOW, command, event, installation, median, submit, user};
 use uuid::Uuid;
 

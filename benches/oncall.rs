@@ -11,20 +11,22 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
+use pd_domain::access::actor::Actor;
 use pd_domain::command::{
-    Actor, Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewUser, Operation,
-    PolicyChange, ServiceChange,
+    Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewUser, Operation, PolicyChange,
+    ServiceChange,
 };
+use pd_domain::decide::decide;
+use pd_domain::decide::input::Input;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::{IdKey, ObjectId, PolicyId, ScheduleId, UserId};
-use pd_domain::incidents::decide::decide;
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::oncall::{OnCallQuery, on_call_entries};
-use pd_domain::incidents::state::State;
-use pd_domain::policy::{Strategy, Target};
-use pd_domain::schedule::changes::{CalendarChange, LayerFields, NewOverride, ScheduleChange};
-use pd_domain::schedule::{Restriction, Span};
-use pd_domain::sealed::{Sealed, SealedKey};
-use pd_domain::service::RoutingKey;
+use pd_domain::object::sealed::{Sealed, SealedKey};
+use pd_domain::on_call::policy::{Strategy, Target};
+use pd_domain::on_call::schedule::Restriction;
+use pd_domain::on_call::schedule::changes::{CalendarChange, LayerFields, NewOverride, ScheduleChange};
+use pd_domain::query::on_call::{OnCallQuery, on_call_entries};
+use pd_domain::span::Span;
+use pd_domain::state::State;
 use pd_domain::user::Role;
 use uuid::Uuid;
 

@@ -11,7 +11,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_kit::bench::load::{self, End, Plan, Template};
 use pd_kit::bench::server::{metric, opened, wait_done, wait_opened};
 use pd_kit::doubles::every_channel::{CHANNELS, Failure, Providers};

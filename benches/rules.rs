@@ -8,10 +8,10 @@
 use std::time::Duration;
 
 use pd_domain::command::Operation;
-use pd_domain::expression::Condition;
-use pd_domain::incidents::decide::decide;
-use pd_domain::incidents::state::State;
-use pd_domain::rule::{Actions, Rule, RuleScope};
+use pd_domain::decide::decide;
+use pd_domain::event::expression::Condition;
+use pd_domain::event::rule::{Actions, Rule, RuleScope};
+use pd_domain::state::State;
 use pd_kit::bench::rules::{NOW, event, installation, median, submit};
 
 const EVENTS: usize = 2_000;

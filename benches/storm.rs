@@ -10,8 +10,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
-use pd_domain::channel::Channel;
-use pd_domain::notify::limits::PROVIDER_PATIENCE;
+use pd_domain::notification::limits::PROVIDER_PATIENCE;
+use pd_domain::user::channel::Channel;
 use pd_kit::doubles::{pushover, smtp, twilio};
 use pd_kit::rig::{self, Rig, poll};
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::id::TokenId;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 
 /// A use is stored only if the stored one is older than this, so that a polling client does not keep the disk busy.
 const STORED_EVERY: Duration = Duration::from_secs(60 * 60);

@@ -6,7 +6,8 @@ use pd_api::view::View;
 use pd_base::details::capitalised;
 use pd_base::time::Timestamp;
 use pd_base::time::agenda::{AgendaDay, by_day};
-use pd_domain::schedule::{Schedule, Span};
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::span::Span;
 use pd_wire::rest::shifts::{AgendaEntry, AgendaKind};
 
 use super::visit::Visit;

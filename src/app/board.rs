@@ -18,9 +18,9 @@ use pd_api::rest::redaction;
 use pd_api::view::View;
 use pd_base::triage::Phase;
 use pd_base::zone::Zone;
-use pd_domain::privacy::Viewer;
-use pd_domain::schedule::FeedScope;
-use pd_domain::team::Team;
+use pd_domain::on_call::schedule::FeedScope;
+use pd_domain::query::privacy::Viewer;
+use pd_domain::user::team::Team;
 
 use super::page_somebody::on_call_now;
 use super::row::Row;

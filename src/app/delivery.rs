@@ -19,7 +19,7 @@ use pd_api::rest::error::Error;
 use pd_api::rest::redaction;
 use pd_base::clock::within;
 use pd_base::details::capitalised;
-use pd_domain::token::Token;
+use pd_domain::access::token::Token;
 use pd_wire::endpoint::COMPUTE_BUDGET;
 use tokio::sync::Semaphore;
 

@@ -3,8 +3,8 @@
 use askama::Template;
 use http::StatusCode;
 use pd_api::rest::error::Reply;
-use pd_domain::action::UNDO_WITHIN;
 use pd_domain::id::IncidentNumber;
+use pd_domain::incident::action::UNDO_WITHIN;
 use pd_wire::buffer::BufferedAlert;
 
 use super::outcome::Outcome;

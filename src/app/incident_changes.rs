@@ -7,7 +7,7 @@ use pd_base::kind::Kind;
 use pd_base::triage::{Phase, including_p1};
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::LogEntryKind;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::{Many, One};
 use pd_wire::rest::incident::{

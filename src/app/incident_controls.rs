@@ -4,11 +4,11 @@ use askama::Template;
 use pd_api::view::View;
 use pd_base::triage::Phase;
 use pd_domain::access::Access;
-use pd_domain::answer::is_involved;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
-use pd_domain::involvement::{Involvement, OwnIncidents};
-use pd_domain::responder::Reply;
+use pd_domain::incident::responder::Reply;
+use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
+use pd_domain::query::replies::is_involved;
 use pd_wire::rest::status_update::Recipients;
 
 use super::frame::Frame;

@@ -9,9 +9,9 @@ use pd_base::triage::Phase;
 use pd_domain::access::Access::Observe;
 use pd_domain::id::{IncidentNumber, ObjectId, TeamId};
 use pd_domain::incident::Incident;
-use pd_domain::incidents::state::OpenCount;
-use pd_domain::involvement::OwnIncidents;
-use pd_domain::privacy::without_keys;
+use pd_domain::query::incidents::involvement::OwnIncidents;
+use pd_domain::query::privacy::without_keys;
+use pd_domain::state::OpenCount;
 use pd_store::archive::{self, Sort};
 use serde::Deserialize;
 

@@ -7,7 +7,7 @@ use pd_api::view::View;
 use pd_base::triage::Phase;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Incident, ResolveReason, Status};
-use pd_domain::incidents::table::{Object, Table};
+use pd_domain::object::{Object, Table};
 use pd_domain::user::Urgency;
 
 /// Of each kind in a list to choose from; the commands take any.

@@ -6,7 +6,8 @@ use askama::Template;
 use pd_api::view::View;
 use pd_base::time::Timestamp;
 use pd_domain::id::UserId;
-use pd_domain::schedule::{Schedule, Shift, Span, clip, gaps, join_by_user};
+use pd_domain::on_call::schedule::{Schedule, Shift, gaps, join_by_user};
+use pd_domain::span::{Span, clip};
 
 use super::agenda::Agenda;
 use super::visit::Visit;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use pd_base::kind::Kind;
-use pd_domain::business_service::BusinessService;
-use pd_domain::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::command::desired::{Deletion, Desired, DesiredObject};
 use pd_domain::id::{ObjectId, ServiceId};
 use pd_domain::service::Service;
-use pd_domain::team::Team;
+use pd_domain::service::business_service::BusinessService;
+use pd_domain::user::team::Team;
 use pd_wire::configuration::{self as file, SupportingService};
 
 use super::object::{ConfigObject, List};

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use pd_base::zone::Zone;
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::absence::merge_spans;
-use pd_domain::schedule::moves::{Move, moves};
-use pd_domain::schedule::{Schedule, Span};
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::on_call::schedule::moves::{Move, moves};
+use pd_domain::span::{Span, merge_spans};
+use pd_domain::state::State;
 use pd_wire::configuration::ShiftChange;
 
 use super::{ConfigContext, schedule_notes};
@@ -65,7 +65,7 @@ pub fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
             effects.changed.push((id, merge_spans(covered.collect())));
             moves
         } else {
-            let gaps = pd_domain::schedule::gaps(&new, range).into_iter();
+            let gaps = pd_domain::on_call::schedule::gaps(&new, range).into_iter();
             gaps.map(|span| Move { span, from: None, to: None }).collect()
         };
         effects.moves.extend(to_wire(before, after.state, schedule, &told));

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use pd_domain::desired::{Desired, DesiredRule};
-use pd_domain::expression::{Condition, Template};
+use pd_domain::command::desired::{Desired, DesiredRule};
+use pd_domain::event::expression::{Condition, Template};
+use pd_domain::event::rule::{Actions, Field, Rule, RuleScope};
 use pd_domain::id::PriorityId;
-use pd_domain::rule::{Actions, Field, Rule, RuleScope};
 use pd_domain::service::Service;
 use pd_wire::configuration as file;
 

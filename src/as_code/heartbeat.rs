@@ -2,10 +2,10 @@
 
 use pd_base::address;
 use pd_base::kind::Kind;
-use pd_domain::cron::Cron;
-use pd_domain::desired::{Deletion, Desired, DesiredHeartbeat};
-use pd_domain::heartbeat::{Heartbeat, HeartbeatChange};
+use pd_domain::command::desired::{Deletion, Desired, DesiredHeartbeat};
 use pd_domain::service::Service;
+use pd_domain::service::cron::Cron;
+use pd_domain::service::heartbeat::{Heartbeat, HeartbeatChange};
 use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};

@@ -39,24 +39,25 @@ use std::fmt::Display;
 use pd_base::ids::Ids;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_domain::business_service::BusinessService;
-use pd_domain::desired::Deletion;
-use pd_domain::forward::Forward;
-use pd_domain::heartbeat::Heartbeat;
+use pd_domain::command::desired::Deletion;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::{PriorityId, UserId};
-use pd_domain::incidents::state::State;
-use pd_domain::incidents::table::Object;
-use pd_domain::maintenance::MaintenanceWindow;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::privacy::Viewer;
-use pd_domain::schedule::Schedule;
-use pd_domain::sealed::Sealed;
-use pd_domain::service::{RoutingKey, Service};
-use pd_domain::tag::Tag;
-use pd_domain::team::Team;
-use pd_domain::team_channel::TeamChannel;
+use pd_domain::notification::forward::Forward;
+use pd_domain::notification::team_channel::TeamChannel;
+use pd_domain::notification::webhook::WebhookSubscription;
+use pd_domain::object::sealed::Sealed;
+use pd_domain::object::tag::Tag;
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::query::privacy::Viewer;
+use pd_domain::service::Service;
+use pd_domain::service::business_service::BusinessService;
+use pd_domain::service::heartbeat::Heartbeat;
+use pd_domain::service::maintenance::MaintenanceWindow;
+use pd_domain::state::State;
+use pd_domain::state::tables::InState;
 use pd_domain::user::User;
-use pd_domain::webhook::WebhookSubscription;
+use pd_domain::user::team::Team;
 use pd_pipeline::keyring::Keyring;
 use pd_wire::configuration::Configuration;
 
@@ -178,7 +179,7 @@ impl ConfigContext<'_> {
     }
 
     /// The name of an object, or its id if it does not exist.
-    fn name<T: Object<Id: Display>>(self, id: T::Id) -> String {
+    fn name<T: InState<Id: Display>>(self, id: T::Id) -> String {
         T::table(self.state).get(&id).map_or_else(|| id.to_string(), |it| it.name().to_owned())
     }
 }

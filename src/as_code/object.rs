@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::time::Timestamp;
-use pd_domain::desired::{Deletion, Desired, fold_name};
-use pd_domain::incidents::table::Object;
+use pd_domain::command::desired::{Deletion, Desired};
+use pd_domain::object::fold_name;
+use pd_domain::state::tables::InState;
 use pd_wire::configuration::Configuration;
 
 use super::reader::{Reader, path_of};
 use super::{ConfigContext, Secrets};
 
 /// An object in files: how it is exported, read, recognised and deleted.
-pub(super) trait ConfigObject: Object {
+pub(super) trait ConfigObject: InState {
     /// The object as files hold it.
     type File;
     const LIST: List<Self::File>;

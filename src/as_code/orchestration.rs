@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::expression::Template;
+use pd_domain::event::expression::Template;
+use pd_domain::event::orchestration::{Orchestration, OrchestrationRule, RULES_MAX, RuleSet};
+use pd_domain::event::rule::Actions;
 use pd_domain::id::PriorityId;
-use pd_domain::orchestration::{Orchestration, OrchestrationRule, RULES_MAX, RuleSet};
-use pd_domain::rule::Actions;
 use pd_domain::service::Service;
 use pd_wire::configuration as file;
 use pd_wire::rest::orchestration::{

@@ -2,11 +2,11 @@
 
 use pd_base::kind::Kind;
 use pd_domain::command::PolicyChange;
-use pd_domain::desired::{Deletion, Desired, DesiredLevel, DesiredPolicy, DesiredTarget};
-use pd_domain::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
-use pd_domain::schedule::Schedule;
-use pd_domain::team::Team;
-use pd_domain::team_channel::TeamChannel;
+use pd_domain::command::desired::{Deletion, Desired, DesiredLevel, DesiredPolicy, DesiredTarget};
+use pd_domain::notification::team_channel::TeamChannel;
+use pd_domain::on_call::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::user::team::Team;
 use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};

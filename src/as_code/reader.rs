@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use pd_base::address::{self, AddressError};
 use pd_base::kind::Kind;
-use pd_domain::desired::Desired;
+use pd_domain::command::desired::Desired;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::ObjectId;
-use pd_domain::privacy::{key_of, placeholder_id};
-use pd_domain::service::RoutingKey;
+use pd_domain::query::privacy::{key_of, placeholder_id};
 use pd_domain::user::User;
 use pd_wire::configuration as file;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::zone::Zone;
-use pd_domain::desired::{Deletion, Desired, DesiredLayer, DesiredSchedule};
-use pd_domain::schedule::{Layer, Restriction, Schedule};
+use pd_domain::command::desired::{Deletion, Desired, DesiredLayer, DesiredSchedule};
+use pd_domain::on_call::schedule::{Layer, Restriction, Schedule};
 use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::{Layer, ResolvedSchedule, Schedule, Span};
+use pd_domain::on_call::schedule::{Layer, Schedule};
+use pd_domain::query::on_call::ResolvedSchedule;
+use pd_domain::span::Span;
+use pd_domain::state::State;
 
 const DAY: Duration = Duration::from_hours(24);
 

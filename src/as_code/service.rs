@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_domain::command::ServiceChange;
-use pd_domain::desired::{Deletion, Desired, DesiredService, fold_name};
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::rule::RuleScope;
+use pd_domain::command::desired::{Deletion, Desired, DesiredService};
+use pd_domain::event::rule::RuleScope;
+use pd_domain::object::fold_name;
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::service::support_hours::{Edge, ScheduledAction, SupportHours};
 use pd_domain::service::{Grouping, HoursUrgency, Service, UrgencyRule};
-use pd_domain::support_hours::{Edge, ScheduledAction, SupportHours};
 use pd_domain::user::Urgency;
 use pd_wire::configuration as file;
 

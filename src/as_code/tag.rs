@@ -1,9 +1,9 @@
 //! Tags in files.
 
 use pd_base::kind::Kind;
-use pd_domain::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::command::desired::{Deletion, Desired, DesiredObject};
 use pd_domain::id::{ObjectId, UserId};
-use pd_domain::tag::Tag;
+use pd_domain::object::tag::Tag;
 use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use pd_base::kind::Kind;
-use pd_domain::desired::{Deletion, Desired, DesiredMember, DesiredTeam, fold_name};
+use pd_domain::command::desired::{Deletion, Desired, DesiredMember, DesiredTeam};
 use pd_domain::id::ObjectId;
-use pd_domain::team::{Member, Team};
+use pd_domain::object::fold_name;
+use pd_domain::user::team::{Member, Team};
 use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};

@@ -2,11 +2,11 @@
 
 use pd_base::kind::Kind;
 use pd_channels::check_team_address;
-use pd_domain::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::command::desired::{Deletion, Desired, DesiredObject};
 use pd_domain::id::ObjectId;
-use pd_domain::privacy::placeholder_id;
-use pd_domain::schedule::Schedule;
-use pd_domain::team_channel::TeamChannel;
+use pd_domain::notification::team_channel::TeamChannel;
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::query::privacy::placeholder_id;
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_wire::configuration as file;
 

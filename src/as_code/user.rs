@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_channels::{ContactAddress, check_address};
-use pd_domain::channel::ExtraField;
 use pd_domain::command::NewContactMethod;
-use pd_domain::desired::{Deletion, Desired, DesiredNotificationRule, DesiredUser};
-use pd_domain::privacy::{address_placeholder, placeholder_id};
-use pd_domain::sealed::{Sealed, SealedKey};
+use pd_domain::command::desired::{Deletion, Desired, DesiredNotificationRule, DesiredUser};
+use pd_domain::object::sealed::{Sealed, SealedKey};
+use pd_domain::query::privacy::{address_placeholder, placeholder_id};
+use pd_domain::user::channel::ExtraField;
 use pd_domain::user::{Channel, ContactMethod, Occasion, Urgency, User};
 use pd_wire::configuration as file;
 

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use pd_base::kind::Kind;
 use pd_channels::check_address;
-use pd_domain::channel::Channel;
-use pd_domain::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::command::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::command::stored_object::StoredObject;
 use pd_domain::id::{ObjectId, ServiceId, TeamId};
-use pd_domain::incidents::state::StoredObject;
-use pd_domain::privacy::placeholder_id;
+use pd_domain::notification::webhook::{Scope, WebhookSubscription};
+use pd_domain::query::privacy::placeholder_id;
 use pd_domain::service::Service;
-use pd_domain::team::Team;
-use pd_domain::webhook::{Scope, WebhookSubscription};
+use pd_domain::user::channel::Channel;
+use pd_domain::user::team::Team;
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_wire::webhook::WebhookInFile;
 

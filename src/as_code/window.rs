@@ -6,9 +6,10 @@ use std::sync::Arc;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::desired::{Deletion, Desired, DesiredWindow, fold_name};
-use pd_domain::maintenance::{MaintenanceWindow, Weekly, WindowChange};
+use pd_domain::command::desired::{Deletion, Desired, DesiredWindow};
+use pd_domain::object::fold_name;
 use pd_domain::service::Service;
+use pd_domain::service::maintenance::{MaintenanceWindow, Weekly, WindowChange};
 use pd_wire::configuration as file;
 
 use super::event_rule::condition;

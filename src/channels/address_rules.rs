@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::address::{AddressError, parsed_url};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 
 use crate::receivers::AddressPolicy;
 use crate::{ContactAddress, check_address, ntfy, teams};

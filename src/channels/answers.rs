@@ -7,10 +7,10 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use http::HeaderMap;
 use pd_base::time::Timestamp;
-use pd_domain::answer::Choice;
-use pd_domain::answer::consent::Consent;
-use pd_domain::channel::Channel;
 use pd_domain::id::UserId;
+use pd_domain::notification::answer::Choice;
+use pd_domain::user::channel::Channel;
+use pd_domain::user::consent::Consent;
 use pd_pipeline::notify::transport::Fault;
 
 /// The query with which the button of an app posts to the page of a message. It gets a status, and no page.

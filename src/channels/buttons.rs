@@ -1,6 +1,6 @@
 //! What readers of a message can choose with one tap.
 
-use pd_domain::purpose::Purpose;
+use pd_domain::notification::purpose::Purpose;
 use pd_pipeline::notify::transport::Message;
 
 /// A button.
@@ -50,7 +50,7 @@ pub(super) fn buttons_for(purpose: Purpose) -> &'static [Button] {
 
 #[cfg(test)]
 mod tests {
-    use pd_domain::answer::Choice;
+    use pd_domain::notification::answer::Choice;
 
     use super::*;
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 use anstyle::{AnsiColor, Effects, Style};
 use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, within};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_domain::user::{CONSOLE_ADDRESS, Urgency};
 use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport};
 use tokio::sync::oneshot;

@@ -1,7 +1,7 @@
 //! Checks the addresses of contact methods and of team channels, as their channel's driver says.
 
 use pd_base::address::{self, AddressError, PhoneNumber};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 
 use crate::driver::Addresses;
 use crate::driver_of;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use pd_base::address::AddressError;
 use pd_base::clock::SharedClock;
 use pd_base::config::Section;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Transport};
 
 use crate::Settings;

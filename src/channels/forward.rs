@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
-use pd_domain::channel::Channel;
 use pd_domain::event::{EventAction, Severity, ellipsis};
-use pd_domain::forward::Receiver;
-use pd_domain::forward::queue::QueuedEvent;
+use pd_domain::notification::forward::Receiver;
+use pd_domain::notification::forward::queue::QueuedEvent;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use serde_json::{Map, Value, json};
 use url::Url;

@@ -43,11 +43,12 @@ pub mod twilio;
 pub mod web_push;
 pub mod webhook;
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
+
+use self::driver::Driver;
 
 pub use self::address_rules::AddressRules;
 pub use self::contact_address::{ContactAddress, check_address, check_team_address};
-use self::driver::Driver;
 pub use self::provider_client::read_secret;
 pub use self::providers::Providers;
 pub use self::proxy::Proxy;

@@ -1,7 +1,7 @@
 //! A test is a page: on each channel it is exactly as loud as an urgent one, and can be answered.
 
-use pd_domain::channel::Channel;
 use pd_domain::user::Urgency;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{Message, MessageKind};
 use serde_json::{Value, json};

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use pd_base::config::{Section, path};
 use pd_base::encoding;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport, Updated};
 
 use super::content::Content;

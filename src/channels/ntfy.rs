@@ -14,7 +14,7 @@ use pd_base::address::{self, AddressError};
 use pd_base::clock::SharedClock;
 use pd_base::config::{Section, path, url};
 use pd_base::encoding;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use reqwest::{RequestBuilder, StatusCode};
 use url::Url;

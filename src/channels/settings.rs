@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use pd_base::config::Section;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use url::Url;
 
 use crate::driver::{Configured, Setup};

@@ -3,10 +3,9 @@
 use pd_base::details::one_line;
 use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incident::ResolveReason;
-use pd_domain::incident::Status;
-use pd_domain::purpose::Purpose;
-use pd_domain::shift_notice::ShiftNoticeKind;
+use pd_domain::incident::{ResolveReason, Status};
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::on_call::shift_notice::ShiftNoticeKind;
 use pd_pipeline::notify::transport::{AboutIncident, AboutShift, Message, MessageKind};
 
 use super::text::cut;

@@ -3,7 +3,7 @@
 
 use pd_base::address;
 use pd_base::config::Section;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 
 use crate::driver::{Addresses, Configured, Connection, Driver, Setup};
 use crate::preview::Preview;

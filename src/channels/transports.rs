@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pd_base::clock::SharedClock;
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Transport};
 use pd_wire::status;
 

@@ -2,7 +2,7 @@
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::schedule::calendar_filter::{CalendarEvent, EventStatus, FeedContent};
+use pd_domain::on_call::calendar_filter::{CalendarEvent, EventStatus, FeedContent};
 
 use super::event::{self, FileContext};
 use super::lines::{self, Component, Components, Property};

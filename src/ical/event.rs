@@ -6,8 +6,9 @@ use std::time::Duration;
 use jiff::civil::{Date, DateTime, Time};
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::schedule::calendar_filter::{EventLength, ShowAs};
-use pd_domain::schedule::{Span, TIME_MAX, TIME_MIN};
+use pd_domain::on_call::calendar_filter::{EventLength, ShowAs};
+use pd_domain::on_call::schedule::{TIME_MAX, TIME_MIN};
+use pd_domain::span::Span;
 
 use super::lines::{Component, Property};
 use super::rule::{Rule, WorkBudget};

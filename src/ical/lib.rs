@@ -17,14 +17,15 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 
-pub use self::content::content;
 use self::event::{BusyStatus, FileContext, SkipReason, TimeOff};
 use self::lines::{Component, Components, LINES_MAX};
 use self::rule::WorkBudget;
 use self::times::ZoneNames;
 use self::zones::Zones;
+
+pub use self::content::content;
 
 const DAY: Duration = Duration::from_secs(86_400);
 /// How far ahead recurring events are read. Calendars are imported again long before that.

@@ -2,7 +2,7 @@
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 
 use super::event::{self, SkipReason, TimeOff};
 use super::lines::{self, Component, Components, LINES_MAX, Property};

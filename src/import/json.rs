@@ -1,7 +1,7 @@
 //! Reads the JSON of all sources. A field that is missing or of another type is empty: an import takes what it can.
 
 use pd_base::time::Timestamp;
-pub(crate) use pd_domain::expression::pcl::literal;
+pub(crate) use pd_domain::event::expression::pcl::literal;
 use serde_json::Value;
 
 pub(crate) fn time(value: &Value) -> Option<Timestamp> {

@@ -7,7 +7,8 @@ use std::time::Duration;
 use pd_as_code::sandbox::Sandbox;
 use pd_base::time::Timestamp;
 use pd_domain::id::ObjectId;
-use pd_domain::schedule::{Override, Span, join_by_user};
+use pd_domain::on_call::schedule::{Override, join_by_user};
+use pd_domain::span::Span;
 use pd_wire::configuration::seconds::DAY;
 use pd_wire::configuration::{Configuration, Schedule, Target};
 

@@ -2,7 +2,7 @@
 //! automatic closing are carried over only where all that could come before them was understood.
 
 use pd_base::kind::Kind;
-use pd_domain::expression::Condition;
+use pd_domain::event::expression::Condition;
 use pd_wire::configuration::{Rule, Service};
 
 use crate::builder::Builder;

@@ -10,7 +10,7 @@ use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;
 use pd_domain::id::UserId;
 use pd_domain::incident::{HoldReason, Incident};
-use pd_domain::policy::DirectTarget;
+use pd_domain::on_call::policy::DirectTarget;
 use pd_domain::user::Urgency;
 use pd_senders::opsgenie::responders::Directory;
 use pd_senders::{Translator, opsgenie};

@@ -5,8 +5,8 @@
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
+use pd_domain::fact::Fact;
+use pd_domain::state::State;
 use pd_store::journal::{JournalName, JournalStore};
 
 use crate::incidents::{self, Incidents};

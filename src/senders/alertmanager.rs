@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use pd_base::time::Timestamp;
+use pd_domain::event::sender_order::SenderOrder;
 use pd_domain::event::{EventAction, Severity};
-use pd_domain::sender_order::SenderOrder;
 use serde_json::Value;
 
 use super::json::{first_text, links, pick, text};

@@ -8,7 +8,7 @@ use aws_lc_rs::signature::{
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use pd_base::time::Timestamp;
 use pd_domain::event::EventAction;
-use pd_domain::sender_order::SenderOrder;
+use pd_domain::event::sender_order::SenderOrder;
 use regex::Regex;
 use serde_json::Value;
 use url::{Url, form_urlencoded};

@@ -1,7 +1,7 @@
 //! Datadog's webhook, whose body its user has to write.
 
 use pd_domain::event::Severity;
-use pd_domain::sender_order::SenderOrder;
+use pd_domain::event::sender_order::SenderOrder;
 use serde_json::Value;
 
 use super::json::{first_text, links, pick, text};

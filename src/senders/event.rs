@@ -2,9 +2,9 @@
 
 use pd_base::encoding::truncate_middle;
 use pd_base::time::Timestamp;
-use pd_domain::directions::Directions;
+use pd_domain::event::directions::Directions;
+use pd_domain::event::sender_order::SenderOrder;
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, Severity, ellipsis};
-use pd_domain::sender_order::SenderOrder;
 use pd_wire::event::{Enqueue, Image, Link, Payload, Text};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};

@@ -2,8 +2,8 @@
 //!
 //! The body decides, not the header that names the event: only the body is signed.
 
-use pd_domain::change_event::ChangeReport;
-use pd_domain::sender_order::SenderOrder;
+use pd_domain::event::change_event::ChangeReport;
+use pd_domain::event::sender_order::SenderOrder;
 use serde_json::{Value, json};
 
 use super::json::{first_text, links, pick, text};

@@ -98,7 +98,7 @@ fn old_grafana(body: &Value) -> NewEvent {
 mod tests {
     use std::collections::BTreeSet;
 
-    use pd_domain::sender_order::SenderOrder;
+    use pd_domain::event::sender_order::SenderOrder;
 
     use super::*;
 

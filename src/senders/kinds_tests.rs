@@ -4,7 +4,7 @@
 use pd_base::time::Timestamp;
 use pd_domain::event::EventAction::{Resolve, Trigger};
 use pd_domain::event::Severity;
-use pd_domain::sender_order::SenderOrder::{Changed, Numbered, Period};
+use pd_domain::event::sender_order::SenderOrder::{Changed, Numbered, Period};
 use serde_json::{Value, json};
 
 use super::tests::{body, translate};

@@ -5,7 +5,7 @@ pub mod responders;
 use std::sync::Arc;
 
 use pd_base::integration::settings::NamedResponders;
-use pd_domain::directions::Directions;
+use pd_domain::event::directions::Directions;
 use pd_domain::event::{EventAction, Severity, ellipsis};
 use pd_domain::id::{IdKey, PriorityId};
 use pd_domain::service::Integration;

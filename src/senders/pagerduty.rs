@@ -3,7 +3,7 @@
 use pd_base::details::one_line;
 use pd_base::encoding::truncate_middle;
 use pd_base::time::Timestamp;
-use pd_domain::change_event::ChangeReport;
+use pd_domain::event::change_event::ChangeReport;
 use pd_domain::event::{EventAction, NAME_CHARS_MAX, SUMMARY_CHARS_MAX, Severity, ellipsis};
 use serde_json::{Value, json};
 

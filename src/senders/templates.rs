@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 
 use pd_base::integration::settings;
 use pd_domain::event::EventAction;
-use pd_domain::expression::{Condition, Fields, InvalidExpression, Template};
-use pd_domain::sender_order::SenderOrder;
+use pd_domain::event::expression::{Condition, Fields, InvalidExpression, Template};
+use pd_domain::event::sender_order::SenderOrder;
 use regex::Regex;
 use serde_json::Value;
 

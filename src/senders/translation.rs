@@ -1,8 +1,8 @@
 //! What a request means, and what becomes of the alerts that do not fit into one entry.
 
-use pd_domain::change_event::ChangeReport;
+use pd_domain::event::change_event::ChangeReport;
+use pd_domain::event::sender_order::SenderOrder;
 use pd_domain::event::{EventAction, Severity};
-use pd_domain::sender_order::SenderOrder;
 
 use super::event::{NewEvent, encode_all};
 

@@ -2,7 +2,7 @@
 
 use pd_base::time::Timestamp;
 use pd_domain::event::Severity;
-use pd_domain::sender_order::SenderOrder;
+use pd_domain::event::sender_order::SenderOrder;
 use serde_json::Value;
 use url::Url;
 

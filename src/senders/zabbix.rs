@@ -1,7 +1,7 @@
 //! A webhook media type of Zabbix, whose script passes its parameters on.
 
+use pd_domain::event::sender_order::SenderOrder;
 use pd_domain::event::{EventAction, Severity};
-use pd_domain::sender_order::SenderOrder;
 use serde_json::Value;
 
 use super::json::{links, pick, text};

@@ -12,7 +12,7 @@ use pd_base::disk;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_pipeline::self_monitor::outlook::{Backups, Outlook};
 use tokio::sync::watch;
 

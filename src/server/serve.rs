@@ -1,7 +1,9 @@
 //! Runs a server, from opening its data directory to its last response.
 
+mod build;
 mod endpoints;
 mod forwarding;
+mod intake;
 mod pipeline;
 mod polling;
 mod reload;
@@ -17,9 +19,8 @@ use pd_listener::Listener;
 use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::ingest::{Admission, CommandIntake, Deps, EventIntake, FirstDoor, Limits, Writer};
+use pd_pipeline::ingest::{CommandIntake, EventIntake};
 use pd_pipeline::notify::sender::Sender;
-use pd_pipeline::self_monitor::outlook::Outlook;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{self, Handle, ProcessEnv, ReadBarrier};
 use pd_pipeline::{drill, pacer};
@@ -29,16 +30,13 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 use url::Url;
 
-use self::pipeline::Pipeline;
+use self::build::Resources;
 use self::reload::Reloader;
-use super::config::Config;
 use super::signals::{SignalAction, Signals};
-use super::stages::{self, StageDeps, Stages};
 use super::startup::{self, Startup};
 use super::status::StatusSources;
 use super::stores::{StoreKind, Stores};
-use super::{Error, ServeOptions, background, terminal};
-use crate::adapters::latest_state::LocalReplicas;
+use super::{Error, ServeOptions, terminal};
 use crate::backups::BackupJob;
 use crate::drills::fault_injection::FaultInjector;
 use crate::drills::local_drill_host;
@@ -49,10 +47,9 @@ use crate::startup::data_dir::DataDir;
 use crate::startup::format_upgrade::FormatUpgrade;
 use crate::startup::key_guard::KeyGuard;
 use crate::startup::{local_tokens, startup_secrets};
-use crate::status::load::Load;
 use crate::status::local_monitor_host;
 use crate::stores::append_timings::AppendTimings;
-use crate::stores::{clusters, disk_space, outage_buffer};
+use crate::stores::clusters;
 use crate::systemd::sockets::Sockets;
 use crate::systemd::watchdog::Loops;
 use crate::systemd::{self, NotifyState};
@@ -95,9 +92,18 @@ pub(super) async fn serve(
         shutdown,
     };
     let gate = StartGate::default();
-    let start = (stages, faults, gate.started.clone());
-    let (mut server, pipeline) =
-        Server::build(&options, data_dir, stores, world, url.clone(), (appends, outlook), start).await?;
+    let resources = Resources {
+        data_dir,
+        stores,
+        world,
+        url: url.clone(),
+        appends,
+        outlook,
+        stage_threads: stages,
+        faults,
+        started: gate.started.clone(),
+    };
+    let (mut server, pipeline) = Server::build(&options, resources).await?;
     let listener = Listener {
         sockets: http,
         has_successor: sockets.outlive_process(),
@@ -196,142 +202,6 @@ struct Server {
 }
 
 impl Server {
-    async fn build(
-        options: &ServeOptions,
-        data_dir: DataDir,
-        stores: Stores,
-        world: ProcessEnv,
-        url: Url,
-        (appends, outlook): (AppendTimings, watch::Sender<Outlook>),
-        (stage_threads, faults, started): (&tokio::runtime::Handle, FaultInjector, CancellationToken),
-    ) -> Result<(Self, Pipeline), Error> {
-        let config = &options.config;
-        let (serving, sending) = (CancellationToken::new(), CancellationToken::new());
-        let data_dir = Arc::new(data_dir);
-        let loops = Loops::new(sd_notify::watchdog_enabled(), Arc::clone(&world.clock));
-        let deps = StageDeps {
-            config,
-            data_dir: &data_dir,
-            world: &world,
-            stores: &stores,
-            url: &url,
-            threads: stage_threads,
-            faults: &faults,
-        };
-        let Stages { incidents, notify, wakeup, sender, epoch, store_health, transports, tasks } =
-            stages::build(&deps).await?;
-
-        let barrier = config
-            .store
-            .are_shared()
-            .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&world.clock)));
-        let (publish_closed, closed) = watch::channel(None);
-        let buffer =
-            outage_buffer::open(config.buffer, &options.data, incidents.state.clone(), &world).await?;
-        let deps = Deps {
-            store: Arc::clone(&stores.doors),
-            clock: Arc::clone(&world.clock),
-            ids: Arc::clone(&world.ids),
-            process: world.process,
-            node: data_dir.node.clone(),
-            wakeup: wakeup.clone(),
-            state: incidents.state.clone(),
-            latest: Arc::new(LocalReplicas {
-                incidents: incidents.clone(),
-                notify: notify.clone(),
-                barrier: barrier.clone(),
-                started,
-            }),
-            closed: closed.clone(),
-            buffer: buffer.clone(),
-        };
-        let door = FirstDoor::default();
-        let limits = if options.controls { limits(config) } else { Limits::without_controls() };
-        // Commands have limits of their own, so that events cannot block an acknowledgement.
-        let admission = || Admission::new(&limits, Arc::clone(&world.clock));
-        let of_events = admission().with_stages(Arc::clone(&deps.latest), &limits);
-        let of_commands = admission();
-        let (events, events_task) = Writer::events(deps.clone(), door.clone(), of_events.clone());
-        let (commands, commands_task) = Writer::commands(deps.clone(), door.clone(), of_commands.clone());
-        let mut doors = JoinSet::new();
-        doors.spawn(loops.watch("events", events_task));
-        doors.spawn(loops.watch("commands", commands_task));
-        disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
-        disk_space::watch_outlook(config, &options.data, &world, outlook.clone());
-        let load =
-            Load::measure(appends, of_events.clone(), Arc::clone(&world.clock), world.shutdown.clone());
-        let (work, heartbeat, job_statuses) = background::background_jobs(
-            config,
-            &world,
-            &stores,
-            &incidents,
-            &notify,
-            (&load, options.pace()),
-        );
-        let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), door, intake: deps.clone() };
-        let commands = CommandIntake::new(deps.clone(), commands, of_commands);
-        let events = EventIntake::new(deps, events, of_events, limits)
-            .storing_twice(faults.duplicate_events.subscribe());
-        let problem = watch::Sender::new(None);
-        let peers = watch::Sender::default();
-        let sources = Arc::new(StatusSources {
-            incidents: incidents.clone(),
-            notify,
-            intake_problem: closed,
-            buffer,
-            scheduled: job_statuses,
-            load,
-            transports,
-            clock: Arc::clone(&world.clock),
-            node: data_dir.node.clone(),
-            process: world.process.to_string(),
-            started_at: world.clock.now(),
-            stores: config.store.clone(),
-            private_files: data_dir.private(&config.store),
-            kind: stores.kind.clone(),
-            peers: peers.subscribe(),
-            problem: problem.subscribe(),
-            epoch: epoch.subscribe(),
-            stalled_since: Default::default(),
-            accepting_since: Default::default(),
-            messages: Arc::clone(sender.metrics()),
-            failing_channels: Default::default(),
-            active_fault: faults.active.subscribe(),
-            outlook,
-            reload_hint: watch::Sender::new(None),
-            config: watch::Sender::new(Arc::new(config.clone())),
-            shutdown: serving.clone(),
-        });
-        let server = Self {
-            data_dir,
-            world,
-            stores,
-            url,
-            incidents,
-            barrier,
-            key_guard: KeyGuard::default(),
-            sender,
-            events,
-            commands,
-            sources,
-            serving,
-            sending,
-            recording: CancellationToken::new(),
-            doors,
-            sends: JoinSet::new(),
-            heartbeat,
-            stages: JoinSet::new(),
-            epoch,
-            store_health,
-            problem,
-            peers,
-            refresh_peers: Arc::default(),
-            faults,
-            loops,
-        };
-        Ok((server, pipeline))
-    }
-
     /// Sets up an empty installation; returns what was created. On clusters, whose state may take long to load, that
     /// happens in the background.
     async fn first_start(
@@ -454,9 +324,4 @@ impl Server {
             tracing::warn!("a stage did not stop in time; it will resume at the next startup");
         }
     }
-}
-
-fn limits(config: &Config) -> Limits {
-    let waiting_bytes = usize::try_from(config.limits.waiting_bytes).unwrap_or(usize::MAX);
-    Limits { waiting_bytes, ..Limits::default() }
 }

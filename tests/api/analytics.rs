@@ -5,7 +5,8 @@ use std::time::Duration;
 use pd_domain::event::EventAction;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId};
-use pd_domain::notify::{self, NotificationId};
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notify;
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;

@@ -116,7 +116,12 @@ async fn an_integration_lives() {
         (&integration["vendor"], &integration["type"]),
         (&Value::Null, &json!("events_api_v2_inbound_integration"))
     );
-    assert!(world.state().routing_keys.contains_key(&key.parse::<pd_domain::service::RoutingKey>().unwrap()));
+    assert!(
+        world
+            .state()
+            .routing_keys
+            .contains_key(&key.parse::<pd_domain::event::routing_key::RoutingKey>().unwrap())
+    );
     let one = format!("{path}/{}", id(&integration));
     assert_eq!(world.get(&one).await["integration"], integration);
     let renamed = world.call("PUT", &one, Some(json!({"integration": {"name": "other"}}))).await.expect(200);

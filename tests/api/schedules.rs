@@ -388,7 +388,7 @@ async fn calendar_programs_read_shifts_under_a_secret_address() {
     let secret = path.strip_prefix("/ical/").unwrap().strip_suffix(".ics").unwrap();
     assert_eq!(secret.len(), 40);
     let kept =
-        serde_json::to_string(&pd_domain::incidents::snapshot::records(&world.state()).collect::<Vec<_>>())
+        serde_json::to_string(&pd_domain::evolve::snapshot::records(&world.state()).collect::<Vec<_>>())
             .unwrap();
     assert!(!kept.contains(secret));
     for wrong in ["/ical/x.ics".to_owned(), format!("/ical/{secret}"), "/ical/.ics".to_owned()] {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use pd_api::deps::{DrillRequestError, Drills, MailRelays, MessagePreviews};
-use pd_domain::channel::Channel;
 use pd_domain::id::UserId;
 use pd_domain::incident::Incident;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
 use pd_wire::rest::mail_relay::MailRelay;
 use pd_wire::rest::message_preview::MessagePreview;

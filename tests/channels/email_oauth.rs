@@ -5,7 +5,6 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::outcome_text;
 use aws_lc_rs::encoding::{AsDer, Pkcs8V1Der};
 use aws_lc_rs::rsa::{KeyPair, KeySize};
 use aws_lc_rs::signature::{KeyPair as _, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
@@ -16,12 +15,14 @@ use pd_base::clock::{SharedClock, VirtualClock};
 use pd_base::config::Reader;
 use pd_base::time::Timestamp;
 use pd_channels::{Settings, Transports};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_kit::doubles::http::{self, Reply};
 use pd_kit::doubles::smtp::{self, Extensions};
 use pd_pipeline::notify::fixture;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use crate::outcome_text;
 
 const FIRST: Reply = Reply::Text(r#"{"access_token":"first","expires_in":3600}"#);
 const SECOND: Reply = Reply::Text(r#"{"access_token":"second","expires_in":3600}"#);

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::{clock, outcome_text};
 use futures_util::{StreamExt, stream};
 use pd_channels::receivers::Settings;
 use pd_channels::webhook::Webhook;
-use pd_domain::notify::NotificationId;
+use pd_domain::notification::id::NotificationId;
 use pd_kit::doubles::http::{Reply, Server};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{Outcome, Transport};
+
+use crate::{clock, outcome_text};
 
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);

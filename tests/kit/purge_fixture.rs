@@ -5,18 +5,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use crate::memory::archive::MemoryArchive;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pd_base::clock::{Clock, SharedClock};
 use pd_base::ids::{Ids as _, SystemIds};
 use pd_base::time::Timestamp;
-use pd_domain::budget::Budget;
-use pd_domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{Bootstrap, Command, NewUser, Operation};
+use pd_domain::decide::input::Input;
 use pd_domain::event::EventAddress;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IdKey;
-use pd_domain::incidents::input::Input;
-use pd_domain::service::RoutingKey;
+use pd_domain::system::budget::Budget;
 use pd_domain::user::Role;
 use pd_pipeline::door::{self, Head, RawEvents};
 use pd_pipeline::incidents::Incidents;
@@ -30,6 +30,8 @@ use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResu
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
+
+use crate::memory::archive::MemoryArchive;
 
 /// Tokio's clock, which a test may pause, plus an offset that a test can advance.
 #[derive(Debug)]

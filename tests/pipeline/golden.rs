@@ -10,12 +10,11 @@ use std::path::PathBuf;
 use bytes::Bytes;
 use pd_base::time::Timestamp;
 use pd_domain::command::{Command, Operation};
-use pd_domain::incidents::evolve::evolve;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::snapshot;
-use pd_domain::incidents::state::State;
-use pd_domain::notice::Notice;
+use pd_domain::evolve::{evolve, snapshot};
+use pd_domain::fact::Fact;
+use pd_domain::notification::notice::Notice;
 use pd_domain::notify;
+use pd_domain::state::State;
 use pd_pipeline::door::{self, DoorRegistration};
 use pd_pipeline::stage::{Body, FORMAT};
 use pd_senders::events_v2;
@@ -260,7 +259,10 @@ fn notices_are_read() {
     .flat_map(lines)
     .map(|line| parse(&line))
     .collect();
-    assert_eq!(serialized_names(&notices).len(), variant_names("src/domain/notice.rs", "Notice").len());
+    assert_eq!(
+        serialized_names(&notices).len(),
+        variant_names("src/domain/notification/notice.rs", "Notice").len()
+    );
 }
 
 #[test]

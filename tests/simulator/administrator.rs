@@ -6,22 +6,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::activity::{Activity, Lapse, LapseKind};
-use pd_domain::command::{Actor, EscalationRuleFields, Operation, PolicyChange, UserChange};
-use pd_domain::cover::Offer;
-use pd_domain::incidents::state::State;
-use pd_domain::offboarding::{duties, propose};
-use pd_domain::schedule::Span;
-use pd_domain::schedule::rotation::RotationChange;
-use pd_domain::service::RoutingKey;
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{EscalationRuleFields, Operation, PolicyChange, UserChange};
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::on_call::cover::Offer;
+use pd_domain::on_call::policy::{EscalationRule, Target};
+use pd_domain::on_call::schedule::changes::{LayerFields, ScheduleChange};
+use pd_domain::on_call::schedule::rotation::RotationChange;
+use pd_domain::query::offboarding::{duties, propose};
+use pd_domain::span::Span;
+use pd_domain::state::State;
+use pd_domain::system::activity::{Activity, Lapse, LapseKind};
 use pd_domain::user::Role;
+use pd_domain::user::team::{Member, TeamChange, TeamRole};
 
 use super::installation::{BYSTANDER, PAGED};
 use super::rng::Rng;
 use super::simulation_run::SimulationRun;
-use pd_domain::policy::{EscalationRule, Target};
-use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
-use pd_domain::team::{Member, TeamChange, TeamRole};
 
 /// Chooses what the administrator does next.
 type Choice = fn(&State, Timestamp, &Rng) -> Option<Vec<Operation>>;

@@ -8,28 +8,31 @@ use std::time::Duration;
 use pd_base::ids::Ids as _;
 use pd_base::time::Timestamp;
 use pd_channels::{ContactAddress, check_address};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::stored_object::StoredObject;
 use pd_domain::command::{
-    Actor, Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewContactMethod,
-    NewIntegration, NewUser, NotificationRuleFields, Operation, PolicyChange, ServiceChange,
+    Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewContactMethod, NewIntegration,
+    NewUser, NotificationRuleFields, Operation, PolicyChange, ServiceChange,
 };
+use pd_domain::decide::decide;
+use pd_domain::decide::input::Input;
 use pd_domain::event::EventAddress;
-use pd_domain::forward::{Forward, Receiver};
-use pd_domain::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
+use pd_domain::event::orchestration::{Orchestration, OrchestrationRule, RuleSet};
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::event::rule::Actions;
+use pd_domain::fact::Fact;
 use pd_domain::id::{ContactMethodId, IdKey, ObjectId, PolicyId, ServiceId, UserId};
-use pd_domain::incident_event::EventType;
-use pd_domain::incidents::decide::decide;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::{State, StoredObject};
-use pd_domain::orchestration::{Orchestration, OrchestrationRule, RuleSet};
-use pd_domain::policy::{Strategy, Target};
-use pd_domain::rule::Actions;
-use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
-use pd_domain::sealed::SealedKey;
-use pd_domain::service::{RoutingKey, UrgencyRule};
-use pd_domain::subscriber::Endpoint;
+use pd_domain::incident::event_type::EventType;
+use pd_domain::notification::endpoint::Endpoint;
+use pd_domain::notification::forward::{Forward, Receiver};
+use pd_domain::notification::webhook::{Scope, WebhookSubscription};
+use pd_domain::object::sealed::SealedKey;
+use pd_domain::on_call::policy::{Strategy, Target};
+use pd_domain::on_call::schedule::changes::{LayerFields, ScheduleChange};
+use pd_domain::service::UrgencyRule;
+use pd_domain::service::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
+use pd_domain::state::State;
 use pd_domain::user::{Channel, Occasion, Role, Urgency};
-use pd_domain::webhook::{Scope, WebhookSubscription};
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::stage::{Body, FORMAT};
 use pd_store::journal::Entry;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use pd_domain::directions::Directions;
 use pd_domain::event::EventAction;
-use pd_domain::sender_order::SenderOrder;
-use pd_domain::service::RoutingKey;
+use pd_domain::event::directions::Directions;
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::event::sender_order::SenderOrder;
 use pd_pipeline::ingest::{Content, Translated};
 use tokio::time::timeout;
 

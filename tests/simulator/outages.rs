@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_domain::event::EventAction;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_domain::user::Channel;
 use pd_pipeline::buffer::{Buffer, Settings};
 use pd_pipeline::ingest::{IncomingEvent, IngestError, RejectReason};

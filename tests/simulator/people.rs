@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_channels::answers::Received;
-use pd_domain::answer::Choice;
 use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::notification::answer::Choice;
 use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::{AboutIncident, Message};
 

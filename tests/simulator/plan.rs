@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_domain::budget::Budget;
+use pd_domain::system::budget::Budget;
 use pd_domain::user::Channel;
 use pd_pipeline::purge;
 use pd_store::journal::ENTRY_BYTES_MAX;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
-use pd_domain::notify::NotificationId;
+use pd_domain::notification::id::NotificationId;
 use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use tokio::sync::oneshot;

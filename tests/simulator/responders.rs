@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::command::NewIncident;
-use pd_domain::command::{Actor, CommandResult, IncidentChange, Operation, StatusChange};
-use pd_domain::id::ServiceId;
-use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandResult, IncidentChange, NewIncident, Operation, StatusChange};
+use pd_domain::id::{IncidentNumber, ServiceId, UserId};
 use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::Message;
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use pd_domain::command::{Actor, CommandResult, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandResult, Operation};
 use pd_domain::format::NEWEST;
 
 use super::fault_schedule::inject;

@@ -1,12 +1,12 @@
 //! Holds what the manifests cannot: the borders inside crates, that the rules are pure, and how long a file may be.
 //!
-//! It reads text, so it cannot see through a re-export or a `super::` path.
+//! It reads text, so it cannot see through a re-export.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use regex::Regex;
 
-use crate::{Source, sources};
+use crate::{Source, is_test_file, sources};
 
 /// Borders that the manifests cannot draw: the files below a path may name, after a prefix, only these paths.
 const BORDERS: &[(&str, &str, &[&str])] = &[
@@ -49,30 +49,61 @@ const BORDERS: &[(&str, &str, &[&str])] = &[
     ("src/app/", "pd_store::", &["archive"]),
 ];
 
-/// The borders between the top-level modules of `api`: each may name only itself and those before it.
-const API_LAYERS: &[&str] = &[
+/// The top-level modules of a crate, lowest layer first. Each may import only from its own layer and those before it.
+type Layers = &'static [&'static [&'static str]];
+
+const LAYERED_CRATES: &[(&str, Layers)] = &[("src/domain/", DOMAIN_LAYERS), ("src/api/", API_LAYERS)];
+
+const DOMAIN_LAYERS: Layers = &[
+    // Foundations.
+    &["id"],
+    &["span"],
+    &["format"],
+    &["object"],
+    // Entities.
+    &["user"],
+    &["access"],
+    &["on_call"],
+    &["event"],
+    &["service"],
+    // A timeline records notifications, and notifications are about incidents.
+    &["incident", "notification"],
+    &["system"],
+    // What the journals store.
+    &["command"],
+    &["fact"],
+    // The state.
+    &["state"],
+    &["query"],
+    // The rules.
+    &["evolve"],
+    &["notify"],
+    &["decide"],
+    &["analysis"],
+];
+
+const API_LAYERS: Layers = &[
     // What handlers build on.
-    "token_uses",
-    "inbound",
-    "deps",
-    "protocol",
-    "html",
-    "view",
-    "rest",
-    "routes",
+    &["token_uses"],
+    &["inbound"],
+    &["deps"],
+    &["protocol"],
+    &["html"],
+    &["view"],
+    &["rest"],
+    &["routes"],
     // The handlers.
-    "compat",
-    "incidents",
-    "services",
-    "catalog",
-    "configuration",
-    "calendars",
-    "sign_in",
-    "on_call",
-    "answers",
-    "server",
-    "stream",
-    "fuzz_tests",
+    &["compat"],
+    &["incidents"],
+    &["services"],
+    &["catalog"],
+    &["configuration"],
+    &["calendars"],
+    &["sign_in"],
+    &["on_call"],
+    &["answers"],
+    &["server"],
+    &["stream"],
 ];
 
 /// What the rules must not use, and why.
@@ -112,9 +143,8 @@ const LINES_MAX: usize = 500;
 
 /// Files that may be longer. An entry that is no longer needed is an error, too.
 const LONG: &[(&str, &str)] = &[
-    ("src/domain/command.rs", "a table: every command and what it carries"),
-    ("src/domain/incident.rs", "a table: an incident and every kind of log entry"),
-    ("src/domain/incidents/fact.rs", "a table: every fact and what it carries"),
+    ("src/domain/command/operation.rs", "a table: every operation and what it carries"),
+    ("src/domain/fact/mod.rs", "a table: every fact and what it carries"),
 ];
 
 /// Rules that compare formats multiply the cases to test. New features are gated by `Operation::min_format` instead.
@@ -197,19 +227,22 @@ fn each_rule_catches_its_breach() {
         "`crate::stage::Replica`",
     );
     caught(
-        "src/domain/event.rs",
+        "src/domain/event/mod.rs",
         "//! Nouns.\nuse pd_base::{\n    clock::Clock,\n};\n",
         "`pd_base::clock::Clock`",
     );
+    fine("src/domain/state/mod.rs", "//! State.\nuse crate::user::User;\n");
+    caught("src/domain/user/team.rs", "//! Teams.\nuse crate::state::State;\n", "`crate::state::State`");
+    caught("src/domain/state/mod.rs", "//! State.\nuse super::decide;\n", "`crate::decide`");
     fine("src/api/stream/hub.rs", "//! A handler.\nuse crate::rest::context::Api;\n");
     caught(
         "src/api/rest/context.rs",
         "//! Context.\nuse crate::on_call::Cache;\n",
         "`crate::on_call::Cache`",
     );
-    caught("src/domain/event.rs", "//! Nouns.\nuse pd_base::*;\n", "`pd_base::*`");
+    caught("src/domain/event/mod.rs", "//! Nouns.\nuse pd_base::*;\n", "`pd_base::*`");
     for (word, _) in IMPURE {
-        caught("src/domain/x.rs", &format!("//! Rules.\nfn f() {{ let _ = {word}; }}\n"), word);
+        caught("src/domain/decide/x.rs", &format!("//! Rules.\nfn f() {{ let _ = {word}; }}\n"), word);
     }
     for text in ["#[cfg(target_os = \"linux\")]", "read(\"/proc/self/stat\")"] {
         assert_eq!(platform_specific(&source("src/x.rs", text)).len(), 1, "{text}");
@@ -220,8 +253,8 @@ fn each_rule_catches_its_breach() {
         let source = source("src/x.rs", &format!("//! Asks.\nlet at = {word};\n"));
         assert_eq!(local(&source).len(), 1, "{word}");
     }
-    fine("src/domain/x.rs", "//! Rules; no tokio.\n/// Never async here.\nfn f() {}\n");
-    caught("src/domain/x.rs", "\nfn f() {}\n", "first line");
+    fine("src/domain/decide/x.rs", "//! Rules; no tokio.\n/// Never async here.\nfn f() {}\n");
+    caught("src/domain/decide/x.rs", "\nfn f() {}\n", "first line");
     let long = [source("src/a.rs", &"//\n".repeat(LINES_MAX + 1)), source("src/b.rs", "//!")];
     assert_eq!(lengths(&long, &[("src/a.rs", "a table")]), Vec::<String>::new());
     assert!(lengths(&long, &[])[0].contains("src/a.rs has 501 lines"));
@@ -243,9 +276,11 @@ fn sideways(source: &Source) -> Vec<String> {
     let mut complaints = Vec::new();
     let borders = BORDERS.iter().filter(|(folder, ..)| source.path.starts_with(folder));
     let borders = borders.map(|(_, prefix, allowed)| (*prefix, *allowed, code.as_str()));
-    // Unit tests may use the assembled router.
-    let product_code = code.split("#[cfg(test)]\nmod tests").next().unwrap();
-    let layers = api_layers(&source.path).map(|allowed| ("crate::", allowed, product_code));
+    // Unit tests may use any layer.
+    let product_code = code.split("\nmod tests {").next().unwrap();
+    let layers = allowed_layers(&source.path);
+    let product_code = with_absolute_paths(&source.path, product_code);
+    let layers = layers.as_deref().map(|allowed| ("crate::", allowed, product_code.as_str()));
     for (prefix, allowed, code) in borders.chain(layers) {
         for path in named(code, prefix) {
             let begins = |with: &&str| {
@@ -259,11 +294,23 @@ fn sideways(source: &Source) -> Vec<String> {
     complaints
 }
 
-/// The modules that this file may name, if it is part of a module of `api`.
-fn api_layers(path: &str) -> Option<&'static [&'static str]> {
-    let module = path.strip_prefix("src/api/")?.split(['/', '.']).next().filter(|name| *name != "lib")?;
-    let place = API_LAYERS.iter().position(|layer| *layer == module);
-    Some(&API_LAYERS[..=place.unwrap_or_else(|| panic!("add `{module}` to API_LAYERS"))])
+/// The top-level modules that this file may import, if its crate has layers.
+fn allowed_layers(path: &str) -> Option<Vec<&'static str>> {
+    let (inner, layers) =
+        LAYERED_CRATES.iter().find_map(|(folder, layers)| Some((path.strip_prefix(folder)?, layers)))?;
+    let module = inner.split(['/', '.']).next()?;
+    if module == "lib" || is_test_file(path) {
+        return None;
+    }
+    let own_layer = layers.iter().position(|layer| layer.contains(&module));
+    Some(layers[..=own_layer.unwrap_or_else(|| panic!("add `{module}` to its crate's layers"))].concat())
+}
+
+/// `code` with each `super::` path that leaves the file's top-level module written as a `crate::` path.
+fn with_absolute_paths(path: &str, code: &str) -> String {
+    // `src`, the crate and the file name are three segments, and `mod.rs` adds no module.
+    let depth = path.split('/').count() - 2 - usize::from(path.ends_with("/mod.rs"));
+    format!("\n{code}").replace(&format!("\nuse {}", "super::".repeat(depth)), "\nuse crate::")
 }
 
 /// The text without whole-line comments and without `use` lines that are only for tests.

@@ -38,3 +38,7 @@ fn sources(folder: &str) -> Vec<Source> {
     found.sort_by(|a, b| a.path.cmp(&b.path));
     found
 }
+
+fn is_test_file(path: &str) -> bool {
+    path.contains("/tests/") || path.ends_with("tests.rs")
+}

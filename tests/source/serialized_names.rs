@@ -17,7 +17,7 @@ use syn::punctuated::Punctuated;
 use syn::visit::{self, Visit};
 use syn::{Attribute, DeriveInput, Expr, ExprLit, ItemEnum, ItemMod, ItemStruct, Lit, Meta, Token};
 
-use crate::{repository, sources};
+use crate::{is_test_file, repository, sources};
 
 const SNAPSHOT: &str = "tests/source/serialized_names.txt";
 
@@ -105,10 +105,6 @@ fn metrics() -> Vec<Names> {
         metrics.push(Names { line, origin: REFERENCE.to_owned() });
     }
     metrics
-}
-
-fn is_test_file(path: &str) -> bool {
-    path.contains("/tests/") || path.ends_with("tests.rs")
 }
 
 fn names_in(path: &str, code: &str) -> Vec<Names> {

@@ -6,15 +6,15 @@ use axum::extract::{Form, FromRequest as _, Path, Request, State as Extract};
 use axum::response::Response;
 use http::StatusCode;
 use pd_base::zone::Zone;
-use pd_domain::command::{Actor, CommandResult, Operation};
-use pd_domain::cover::{CoverRequest, CoverStatus};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandResult, Operation};
 use pd_domain::id::UserId;
-use pd_domain::incidents::state::State;
+use pd_domain::on_call::cover::{CoverRequest, CoverStatus};
+use pd_domain::state::State;
 use serde::Deserialize;
 
 use super::page::{SCAN_TIME, are_too_many, done, is_known};
-use crate::html::Notice;
-use crate::html::notice;
+use crate::html::{Notice, notice};
 use crate::rest::context::Api;
 
 const BUTTON: &str = "Accept";

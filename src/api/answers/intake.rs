@@ -9,18 +9,19 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::mutants::{self, Mutant};
 use pd_channels::answers::{DeliveryFailure, Received};
 use pd_channels::{ContactAddress, Providers, check_address};
-use pd_domain::answer::consent::ConsentChange;
-use pd_domain::answer::plan::plan;
-use pd_domain::answer::{
-    Address, Answer, AnswerGrant, AnswerResult, Effect, Refusal, Said, Words, Writer, own_words,
-};
-use pd_domain::channel::Channel;
-use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandOutput, CommandResult, Operation};
 use pd_domain::id::UserId;
 use pd_domain::incident::{LogEntryKind, NotifyOutcome};
-use pd_domain::incidents::state::State;
+use pd_domain::notification::answer::{
+    Answer, AnswerGrant, AnswerResult, Effect, Refusal, Said, Words, Writer, own_words,
+};
+use pd_domain::notification::limits::{CLAIM_DEADLINE, PROVIDER_TIMEOUT_MAX, REPORT_TIMEOUT};
 use pd_domain::notify;
-use pd_domain::notify::limits::{CLAIM_DEADLINE, PROVIDER_TIMEOUT_MAX, REPORT_TIMEOUT};
+use pd_domain::query::replies::plan::plan;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
+use pd_domain::user::consent::{Address, ConsentChange};
 use pd_pipeline::keyring::Keyring;
 use tokio::sync::watch;
 

@@ -2,7 +2,7 @@
 
 use futures_util::future::BoxFuture;
 use http::StatusCode;
-use pd_domain::answer::{Done, Effect, Refusal, Said, Words, own_words};
+use pd_domain::notification::answer::{Done, Effect, Refusal, Said, Words, own_words};
 use pd_pipeline::ingest::RejectReason;
 
 use super::reply::{INVALID_TOKEN, nothing_done};

@@ -8,23 +8,21 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::html::{failed, notice};
 use axum::extract::{ConnectInfo, Form, FromRequest as _, Path, Request, State as Extract};
 use axum::response::{Html, IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, header};
 use pd_base::encoding::quoted;
 use pd_channels::answers::APP_QUERY;
-use pd_domain::answer::{AnswerResult, Choice, Effect, Refusal, SNOOZE_DEFAULT, Said};
+use pd_domain::access::token::SessionKind;
 use pd_domain::id::UserId;
-use pd_domain::token::SessionKind;
+use pd_domain::notification::answer::{AnswerResult, Choice, Effect, Refusal, SNOOZE_DEFAULT, Said};
 use serde::Deserialize;
 
 use super::page_content::{self, Answerer};
 use super::reply::{INVALID_TOKEN, nothing_done, refusal};
 use super::standing::Reader;
 use crate::deps::SubmitError;
-use crate::html::Notice;
-use crate::html::link_headers;
+use crate::html::{Notice, failed, link_headers, notice};
 use crate::rest::auth::find_by_secret;
 use crate::rest::context::Api;
 use crate::rest::links::Links;

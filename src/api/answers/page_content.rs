@@ -5,11 +5,12 @@ use std::sync::Arc;
 use askama::Template;
 use bytes::Bytes;
 use pd_base::details::Details;
-use pd_domain::answer::{AnswerGrant, may_answer, may_defer, next_level};
 use pd_domain::id::IncidentNumber;
+use pd_domain::incident::responder::{Reply, Responder};
 use pd_domain::incident::{Incident, LogEntry, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::responder::{Reply, Responder};
+use pd_domain::notification::answer::AnswerGrant;
+use pd_domain::query::replies::{may_answer, may_defer, next_level};
+use pd_domain::state::State;
 use pd_domain::user::{ContactHealth, Urgency, User};
 use pd_pipeline::keyring::answers::INCIDENTS_MAX;
 

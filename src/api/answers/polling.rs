@@ -9,11 +9,12 @@ use pd_base::backoff::Backoff;
 use pd_base::ids::SharedIds;
 use pd_base::mutants::{self, Mutant};
 use pd_channels::answers::{Awaited, AwaitedMessage, Polled, Received};
-use pd_domain::answer::conversation::{Delivery, SentMessage};
-use pd_domain::answer::poll::PollChange;
-use pd_domain::answer::{AnswerGrant, AnswerResult, Reply};
-use pd_domain::command::{Actor, Operation};
-use pd_domain::notify::limits::REPORT_TIMEOUT;
+use pd_domain::access::actor::Actor;
+use pd_domain::command::Operation;
+use pd_domain::notification::answer::conversation::{Delivery, SentMessage};
+use pd_domain::notification::answer::poll::PollChange;
+use pd_domain::notification::answer::{AnswerGrant, AnswerResult, Reply};
+use pd_domain::notification::limits::REPORT_TIMEOUT;
 use uuid::Uuid;
 
 use super::intake::{Handled, Intake};

@@ -2,9 +2,9 @@
 
 use futures_util::future::BoxFuture;
 use pd_channels::answers::Received;
-use pd_domain::answer::{AnswerResult, Done, Effect, Listed, Refusal, Reply};
 use pd_domain::id::UserId;
-use pd_domain::incidents::state::State;
+use pd_domain::notification::answer::{AnswerResult, Done, Effect, Listed, Refusal, Reply};
+use pd_domain::state::State;
 
 use super::intake::Handled;
 use super::polling::Wording;

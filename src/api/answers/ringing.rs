@@ -11,13 +11,14 @@ use pd_base::backoff::Backoff;
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_channels::answers::{RingingMessage, Rings, Silence};
-use pd_domain::answer::AnswerGrant;
-use pd_domain::answer::conversation::{About, Delivery, SentMessage};
-use pd_domain::channel::Channel;
+use pd_domain::access::actor::Agent;
 use pd_domain::id::{LongId, UserId};
-use pd_domain::incident::{Agent, Incident, LogEntry, LogEntryKind, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_domain::incident::{Incident, LogEntry, LogEntryKind, Status};
+use pd_domain::notification::answer::AnswerGrant;
+use pd_domain::notification::answer::conversation::{About, Delivery, SentMessage};
+use pd_domain::notification::limits::CLOCK_SKEW_MAX;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 
 use super::intake::SENDING_MAX;
 use crate::deps::Deps;
@@ -158,7 +159,7 @@ mod tests {
 
     use super::*;
     use pd_domain::id::{IdKey, IncidentNumber};
-    use pd_domain::incidents::state::Account;
+    use pd_domain::state::Account;
 
     const START: i64 = 1_767_225_600_000;
     const USER: &str = "PANN001";

@@ -7,12 +7,13 @@ use http::{HeaderMap, Uri};
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::answer::Listed;
+use pd_domain::access::actor::Agent;
 use pd_domain::event::ellipsis;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incident::{Agent, ClosedIncident, Incident, ResolveReason, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::privacy::{Viewer, without_keys};
+use pd_domain::incident::{ClosedIncident, Incident, ResolveReason, Status};
+use pd_domain::notification::answer::Listed;
+use pd_domain::query::privacy::{Viewer, without_keys};
+use pd_domain::state::State;
 use pd_domain::user::User;
 
 use crate::deps::Deps;

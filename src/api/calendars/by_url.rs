@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use pd_base::zone::Zone;
 use pd_base::{address, encoding};
-use pd_domain::command::{Actor, Operation};
-use pd_domain::schedule::calendar_absences::USERS_MAX;
-use pd_domain::schedule::{Calendar, CalendarUrl, ReadingDetails, Span};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::Operation;
+use pd_domain::on_call::schedule::calendar_absences::USERS_MAX;
+use pd_domain::on_call::schedule::{Calendar, CalendarUrl, ReadingDetails};
+use pd_domain::span::Span;
 use pd_ical::FileAbsences;
 
 use super::selection::{self, Audience, Selection};

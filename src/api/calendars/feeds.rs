@@ -8,12 +8,13 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
 use pd_domain::command::Operation;
 use pd_domain::id::{FeedId, UserId};
-use pd_domain::schedule::changes::NewFeed;
-use pd_domain::schedule::{Feed, FeedScope, Span};
+use pd_domain::on_call::schedule::changes::NewFeed;
+use pd_domain::on_call::schedule::{Feed, FeedScope};
+use pd_domain::span::Span;
+use pd_wire::endpoint::COMPUTE_BUDGET;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::feed as wire;
-use pd_wire::rest::feed::FeedCreate;
+use pd_wire::rest::feed::{self as wire, FeedCreate};
 use pd_wire::rest::reference::Reference;
 
 use super::ical;
@@ -26,7 +27,6 @@ use crate::rest::listing::Order;
 use crate::rest::resource::{Resource, get, list};
 use crate::routes::Routes;
 use crate::view::View;
-use pd_wire::endpoint::COMPUTE_BUDGET;
 
 /// How far back and ahead a feed goes.
 const BACK: Duration = Duration::from_secs(30 * 24 * 60 * 60);

@@ -1,8 +1,8 @@
 //! What `pd check` reports about calendars.
 
 use pd_base::encoding::shell_quote;
-use pd_domain::schedule::Calendar;
-use pd_domain::schedule::calendar_absences::{Doubt, Reassignment, USERS_MAX};
+use pd_domain::on_call::schedule::Calendar;
+use pd_domain::on_call::schedule::calendar_absences::{Doubt, Reassignment, USERS_MAX};
 use pd_wire::rest::analysis::Finding;
 
 use super::by_url;

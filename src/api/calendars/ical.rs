@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::{FeedScope, Schedule, Span, join_by_user};
+use pd_domain::on_call::schedule::{FeedScope, Schedule, join_by_user};
+use pd_domain::span::Span;
+use pd_domain::state::State;
 
 use crate::rest::ranges::COST_MAX;
 

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use pd_base::zone::Zone;
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::schedule::calendar_filter::CalendarFilter;
-use pd_domain::schedule::changes::{ABSENCES_MAX, CalendarChange};
-use pd_domain::schedule::{Calendar, CalendarUrl, Schedule, Span};
+use pd_domain::on_call::calendar_filter::CalendarFilter;
+use pd_domain::on_call::schedule::changes::{ABSENCES_MAX, CalendarChange};
+use pd_domain::on_call::schedule::{Calendar, CalendarUrl, Schedule};
+use pd_domain::span::Span;
 use pd_wire::rest::feed::{self as wire, CalendarUpdate};
 use pd_wire::rest::schedule::AbsentLayer;
 

@@ -15,13 +15,13 @@ use std::sync::Arc;
 use pd_base::zone::Zone;
 use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::id::{CalendarId, UserId};
-use pd_domain::schedule::calendar_filter::CalendarFilter;
-use pd_domain::schedule::changes::CalendarChange;
-use pd_domain::schedule::{Calendar, Span};
+use pd_domain::on_call::calendar_filter::CalendarFilter;
+use pd_domain::on_call::schedule::Calendar;
+use pd_domain::on_call::schedule::changes::CalendarChange;
+use pd_domain::span::Span;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::feed as wire;
-use pd_wire::rest::feed::CalendarUpdate;
+use pd_wire::rest::feed::{self as wire, CalendarUpdate};
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::shifts::Effect;
 

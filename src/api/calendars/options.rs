@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use pd_base::zone::Zone;
 use pd_domain::id::UserId;
-use pd_domain::privacy::{placeholder, placeholder_id};
-use pd_domain::schedule::Calendar;
-use pd_domain::schedule::calendar_filter::{CalendarFilter, EventMode, PeopleMode};
+use pd_domain::on_call::calendar_filter::{CalendarFilter, EventMode, PeopleMode};
+use pd_domain::on_call::schedule::Calendar;
+use pd_domain::query::privacy::{placeholder, placeholder_id};
 use pd_wire::rest::feed::{self as wire, CalendarUpdate};
 
 use super::selection::Audience;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use pd_domain::id::UserId;
-use pd_domain::schedule::calendar_filter::{Decision, IgnoreReason, TimeOffKind};
+use pd_domain::on_call::calendar_filter::{Decision, IgnoreReason, TimeOffKind};
 use pd_ical::{FileEvent, SKIPPED_MAX};
 use pd_wire::rest::feed as wire;
 

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::id::UserId;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::absence::merge_spans;
-use pd_domain::schedule::calendar_absences::{self, USER_ABSENCES_MAX, UserAbsences};
-use pd_domain::schedule::calendar_filter::{CalendarFilter, Decision, Directory, IgnoreReason, decide};
-use pd_domain::schedule::changes::ABSENCES_MAX;
-use pd_domain::schedule::{Calendar, Span};
+use pd_domain::on_call::calendar_filter::{CalendarFilter, Decision, Directory, IgnoreReason, decide};
+use pd_domain::on_call::schedule::Calendar;
+use pd_domain::on_call::schedule::calendar_absences::{self, USER_ABSENCES_MAX, UserAbsences};
+use pd_domain::on_call::schedule::changes::ABSENCES_MAX;
+use pd_domain::span::{Span, merge_spans};
+use pd_domain::state::State;
 use pd_ical::{FileAbsences, FileEvent};
 use pd_pipeline::keyring::Keyring;
 

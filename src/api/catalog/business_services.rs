@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use pd_base::kind::Kind;
-use pd_domain::business_service::BusinessService;
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
+use pd_domain::service::business_service::BusinessService;
 use pd_wire::endpoints;
 use pd_wire::rest::business_service::{self as wire, BusinessServiceUpdate};
 use pd_wire::rest::reference::Reference;

@@ -1,10 +1,10 @@
 //! `/service_dependencies`
 
-use pd_domain::business_service::BusinessService;
 use pd_domain::command::Operation;
-use pd_domain::dependency::Dependency;
 use pd_domain::id::{ObjectId, ServiceId};
 use pd_domain::service::Service;
+use pd_domain::service::business_service::BusinessService;
+use pd_domain::service::dependency::Dependency;
 use pd_wire::endpoints;
 use pd_wire::rest::business_service::{ServiceDependency, ServiceDependencyUpdate};
 use pd_wire::rest::envelope::Many;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use pd_as_code::orchestration;
 use pd_domain::command::{Operation, ServiceChange};
+use pd_domain::event::orchestration::START;
+use pd_domain::event::rule::RuleScope;
 use pd_domain::id::PriorityId;
-use pd_domain::orchestration::START;
-use pd_domain::rule::RuleScope;
 use pd_domain::service::Service;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;

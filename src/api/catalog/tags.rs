@@ -3,11 +3,11 @@
 use pd_base::kind::Kind;
 use pd_domain::command::Operation;
 use pd_domain::id::{ObjectId, PolicyId, TeamId, UserId};
-use pd_domain::incidents::table::Object;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::tag::{Tag, TagChange};
-use pd_domain::team::Team;
+use pd_domain::object::tag::{Tag, TagChange};
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::state::tables::InState;
 use pd_domain::user::User;
+use pd_domain::user::team::Team;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::reference::Reference;
@@ -74,14 +74,14 @@ async fn tagged<I: Referable, T>(
     Ok(Paged::new(entities.into_iter().map(|id| wrap(view.reference(id))).collect(), page))
 }
 
-async fn list<T: Object>(cx: RequestContext, id: String) -> Reply<Paged<wire::Tag>> {
+async fn list<T: InState>(cx: RequestContext, id: String) -> Reply<Paged<wire::Tag>> {
     let entity = cx.object::<T>(&id)?.id().into();
     let (tags, page) = cx.query.page()?.take_page(tags_of(&cx, entity)?);
     Ok(Paged::new(tags, page))
 }
 
 /// Returns the object's tags after the change.
-async fn change<T: Object>(
+async fn change<T: InState>(
     mut cx: RequestContext,
     id: String,
     changes: TagChanges,

@@ -2,7 +2,7 @@
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_domain::audit::Change;
+use pd_domain::system::audit::Change;
 use pd_wire::endpoints;
 use pd_wire::rest::audit as wire;
 use pd_wire::rest::reference::Reference;
@@ -130,7 +130,7 @@ fn to_wire(view: &View<'_>, change: &Change) -> wire::Record {
         },
     };
     let text = |side: &Option<std::sync::Arc<str>>| side.as_deref().map(str::to_owned);
-    let field = |field: &pd_domain::audit::Field| wire::Field {
+    let field = |field: &pd_domain::system::audit::Field| wire::Field {
         name: field.name.to_string(),
         before_value: text(&field.before),
         value: text(&field.after),

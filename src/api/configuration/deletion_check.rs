@@ -1,15 +1,15 @@
 //! `/deletion_checks`: tries a deletion on a copy of the state, for dry runs.
 
 use pd_base::kind::Kind;
-use pd_domain::business_service::BusinessService;
 use pd_domain::command::Operation;
-use pd_domain::maintenance::MaintenanceWindow;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::schedule::Schedule;
+use pd_domain::notification::team_channel::TeamChannel;
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::on_call::schedule::Schedule;
 use pd_domain::service::Service;
-use pd_domain::team::Team;
-use pd_domain::team_channel::TeamChannel;
+use pd_domain::service::business_service::BusinessService;
+use pd_domain::service::maintenance::MaintenanceWindow;
 use pd_domain::user::User;
+use pd_domain::user::team::Team;
 use pd_wire::endpoint::Ids;
 
 use crate::rest::context::RequestContext;

@@ -9,13 +9,14 @@ use std::sync::Arc;
 
 use pd_as_code::{ConfigContext, DesiredConfig, Unmanaged, export_marked};
 use pd_base::time::Timestamp;
+use pd_domain::access::actor::Agent;
+use pd_domain::command::desired::{Deletion, Desired};
 use pd_domain::command::{CommandOutput, Operation, Rejection};
-use pd_domain::desired::{Deletion, Desired, fold_name};
+use pd_domain::decide::{dry_run_configuration, keeps_administrator};
 use pd_domain::id::PriorityId;
-use pd_domain::incident::Agent;
-use pd_domain::incidents::decide::{dry_run_configuration, keeps_administrator};
-use pd_domain::incidents::state::State;
-use pd_domain::team::Team;
+use pd_domain::object::fold_name;
+use pd_domain::state::State;
+use pd_domain::user::team::Team;
 use pd_wire::configuration::{Apply, Change, Configuration, Field, Plan, Rename, UnmanagedObject};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -360,7 +361,7 @@ mod tests {
     #[test]
     fn what_is_written_is_cut_into_commands_of_a_bounded_size_in_order() {
         let rules = |n: usize| Desired::Rules(vec![rule(n)]);
-        fn rule(n: usize) -> pd_domain::desired::DesiredRule {
+        fn rule(n: usize) -> pd_domain::command::desired::DesiredRule {
             let rule = serde_json::json!({"rule": {"name": "x".repeat(n)}, "route": null});
             serde_json::from_value(rule).unwrap()
         }

@@ -2,15 +2,14 @@
 
 use pd_base::ids::Ids;
 use pd_base::time::Timestamp;
+use pd_domain::access::token::{Scope, Token};
 use pd_domain::command::{NewToken, Operation};
 use pd_domain::id::TokenId;
-use pd_domain::token::{Scope, Token};
 use pd_domain::user::Role;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
-use pd_wire::rest::token as wire;
-use pd_wire::rest::token::TokenCreate;
+use pd_wire::rest::token::{self as wire, TokenCreate};
 
 use crate::rest::auth::sha256_hex;
 use crate::rest::context::RequestContext;
@@ -19,8 +18,7 @@ use crate::rest::fields::{id_in_path, id_of};
 use crate::rest::listing::{Filter, Order};
 use crate::rest::resource::{Resource, get, list};
 use crate::routes::Routes;
-use crate::view::role_of;
-use crate::view::{View, role};
+use crate::view::{View, role, role_of};
 
 pub(crate) fn routes() -> Routes {
     Routes::default()

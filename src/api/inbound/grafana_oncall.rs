@@ -8,7 +8,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use http::StatusCode;
 use pd_base::integration::key_of_grafana_oncall;
-use pd_domain::heartbeat::PingKind;
+use pd_domain::service::heartbeat::PingKind;
 use pd_pipeline::door::PingHead;
 use pd_pipeline::ingest::{Origin, RejectReason};
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_domain::command::{CommandOutput, Operation};
+use pd_domain::decide::amend_archived;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{ClosedIncident, Incident, LogEntry};
-use pd_domain::incidents::decide::amend_archived;
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;

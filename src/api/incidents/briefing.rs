@@ -3,8 +3,8 @@
 use askama::Template;
 use pd_base::details::{cut_point, is_hidden, one_line};
 use pd_base::time::Timestamp;
+use pd_domain::incident::responder::Reply;
 use pd_domain::incident::{Incident, LogEntryKind};
-use pd_domain::responder::Reply;
 
 use crate::view::View;
 use crate::view::timeline_text::agent_name;

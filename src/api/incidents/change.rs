@@ -1,14 +1,12 @@
 //! `PUT /incidents` and `PUT /incidents/{id}`: acknowledge, resolve, reassign, escalate, rename.
 
-use pd_domain::answer::next_level;
 use pd_domain::command::{IncidentChange, Operation, StatusChange};
-use pd_domain::conference_bridge::ConferenceBridge;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
-use pd_wire::rest::envelope::Paged;
-use pd_wire::rest::envelope::{Many, One};
-use pd_wire::rest::incident as wire;
-use pd_wire::rest::incident::{IncidentStatus, IncidentUpdate, NewAssignment};
+use pd_domain::incident::conference_bridge::ConferenceBridge;
+use pd_domain::query::replies::next_level;
+use pd_wire::rest::envelope::{Many, One, Paged};
+use pd_wire::rest::incident::{self as wire, IncidentStatus, IncidentUpdate, NewAssignment};
 
 use super::create::priority_of;
 use super::{PAGE_OF_CHANGED, check_incidents};

@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use pd_domain::command::{CommandOutput, NewIncident, Operation};
-use pd_domain::conference_bridge::ConferenceBridge;
 use pd_domain::event::DedupKey;
 use pd_domain::id::PriorityId;
+use pd_domain::incident::conference_bridge::ConferenceBridge;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::incident as wire;
-use pd_wire::rest::incident::Incident;
-use pd_wire::rest::incident::IncidentCreate;
+use pd_wire::rest::incident::{self as wire, Incident, IncidentCreate};
 use pd_wire::rest::reference::ReferenceInput;
 
 use crate::rest::context::RequestContext;

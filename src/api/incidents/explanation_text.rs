@@ -4,16 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pd_domain::analysis::explanation::{EscalationStop, MatchedRule, MessageDelay, PageReason, TimedReason};
+use pd_domain::id::UserId;
+use pd_domain::incident::responder::Reply;
 use pd_domain::incident::{Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason, Status};
-use pd_domain::responder::Reply;
-use pd_domain::schedule::LevelOnCall;
+use pd_domain::on_call::policy::Target;
+use pd_domain::on_call::schedule::LevelOnCall;
 use pd_domain::user::Channel;
 
-use crate::view::View;
 use crate::view::rule_text::{duration_text, hold_text};
-use crate::view::timeline_text;
-use pd_domain::id::UserId;
-use pd_domain::policy::Target;
+use crate::view::{View, timeline_text};
 
 /// The kind of a reason, and a sentence.
 pub(crate) fn reason_text(

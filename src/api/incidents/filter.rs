@@ -1,10 +1,9 @@
 //! Parses the filter and the order of incident lists.
 
 use pd_domain::event::DedupKey;
-use pd_domain::id::PriorityId;
-use pd_domain::id::ServiceId;
-use pd_domain::incidents::state::State;
-use pd_domain::listing::{HeldFilter, IncidentFilter, Sort, SortBy};
+use pd_domain::id::{PriorityId, ServiceId};
+use pd_domain::query::incidents::listing::{HeldFilter, IncidentFilter, Sort, SortBy};
+use pd_domain::state::State;
 use pd_domain::user::Urgency;
 use pd_store::archive;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use pd_domain::id::ServiceId;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
+use pd_domain::state::State;
 use pd_store::archive::{Archive, Filter, Sort};
 
 use super::LoadedIncident;

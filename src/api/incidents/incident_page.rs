@@ -14,15 +14,13 @@ use pd_base::zone::Zone;
 use pd_domain::command::Operation;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Alert, Status};
-use pd_domain::privacy::Viewer;
+use pd_domain::query::privacy::Viewer;
 use pd_pipeline::keyring::links::{LINK_LIFETIME, LinkGrant};
 use pd_wire::endpoints;
 
 use super::LoadedIncident;
 use super::briefing::Briefing;
-use crate::html::Notice;
-use crate::html::notice;
-use crate::html::{self, link_headers};
+use crate::html::{self, Notice, link_headers, notice};
 use crate::rest::context::{Api, RequestContext};
 use crate::rest::error::Reply;
 use crate::rest::links::Links;

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use pd_domain::id::PriorityId;
 use pd_domain::incident::ClosedIncident;
-use pd_domain::involvement::OwnIncidents;
+use pd_domain::query::incidents::involvement::OwnIncidents;
 use pd_store::archive::{Row, Sort, SortBy};
-use pd_wire::rest::envelope::Page;
-use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::envelope::{Page, Paged};
 use pd_wire::rest::incident::Incident;
 
 use super::LoadedIncident;

@@ -3,14 +3,12 @@
 use std::collections::BTreeMap;
 
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
 use pd_domain::id::{IncidentNumber, LongId, UserId};
 use pd_domain::incident::{ClosedIncident, Incident, LogEntry, LogEntryKind};
 use pd_domain::user::User;
+use pd_domain::user::channel::Channel;
 use pd_store::archive::{Filter, Sort, SortBy};
-use pd_wire::rest::envelope::Named;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::envelope::{Named, One, Paged};
 use pd_wire::rest::log_entry as wire;
 use serde::Serialize;
 use strum::VariantArray as _;

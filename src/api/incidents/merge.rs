@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use pd_domain::id::IncidentNumber;
-use pd_domain::listing::{Row, Sort, SortBy, keep_first};
+use pd_domain::query::incidents::listing::{Row, Sort, SortBy, keep_first};
 
 /// Where to read the incident of a row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

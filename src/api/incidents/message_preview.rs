@@ -1,6 +1,6 @@
 //! `GET /incidents/{id}/message_preview`: what the caller would be sent about an incident, by each channel.
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::Many;
 use pd_wire::rest::message_preview::MessagePreview;

@@ -28,10 +28,10 @@ mod updates;
 
 use std::sync::Arc;
 
-use pd_domain::answer::is_involved;
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{ClosedIncident, Incident};
-use pd_domain::incidents::state::State;
+use pd_domain::query::replies::is_involved;
+use pd_domain::state::State;
 use pd_store::archive::Archive;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::Page;

@@ -2,8 +2,8 @@
 
 use pd_domain::command::{CommandOutput, NewIncident, Operation};
 use pd_domain::id::{ObjectId, PolicyId, ServiceId, TeamId, UserId};
-use pd_domain::incidents::state::State;
 use pd_domain::service::OWN_SERVICE;
+use pd_domain::state::State;
 use pd_domain::user::Urgency;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::page::{PageCreate, SentPage};

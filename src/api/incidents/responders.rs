@@ -1,11 +1,11 @@
 //! `/incidents/{id}/responder_requests`
 
 use pd_domain::command::Operation;
+use pd_domain::decide::first_level_users;
 use pd_domain::id::{PolicyId, UserId};
 use pd_domain::incident::Incident;
-use pd_domain::incidents::decide::first_level_users;
-use pd_domain::incidents::state::State;
-use pd_domain::responder::{Reply as ResponderReply, Responder};
+use pd_domain::incident::responder::{Reply as ResponderReply, Responder};
+use pd_domain::state::State;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::responder::{

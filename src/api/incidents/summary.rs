@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use pd_domain::analysis::summary;
+use pd_domain::decide::{audience_channels, audience_users};
 use pd_domain::id::{IncidentNumber, LongId};
+use pd_domain::incident::responder::Reply as ResponderReply;
 use pd_domain::incident::{Incident, LogEntryKind, ResolveReason, Status};
-use pd_domain::incidents::decide::{audience_channels, audience_users};
-use pd_domain::responder::Reply as ResponderReply;
 use pd_store::archive::{Filter, Sort};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::summary::{

@@ -1,11 +1,12 @@
 //! `/undo`: shows and undoes the caller's last action on incidents or overrides. An addition of `pd`.
 
 use pd_base::zone::Zone;
-use pd_domain::action::{NotUndoneReason, UNDO_WITHIN};
+use pd_domain::access::actor::Agent;
 use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::id::{IncidentNumber, ScheduleId};
-use pd_domain::incident::Agent;
-use pd_domain::schedule::{Override, Span};
+use pd_domain::incident::action::{NotUndoneReason, UNDO_WITHIN};
+use pd_domain::on_call::schedule::Override;
+use pd_domain::span::Span;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;

@@ -4,15 +4,14 @@ use std::time::Duration;
 
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::{Span, clip, join_by_user};
+use pd_domain::on_call::schedule::join_by_user;
+use pd_domain::span::{Span, clip};
+use pd_domain::state::State;
 use pd_domain::user::User;
 use pd_wire::endpoints;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::envelope::{One, Paged};
 use pd_wire::rest::feed::Absence;
-use pd_wire::rest::shifts::Effect;
-use pd_wire::rest::shifts::TimeAway;
+use pd_wire::rest::shifts::{Effect, TimeAway};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
@@ -70,7 +69,7 @@ async fn come_back(mut cx: RequestContext, id: String) -> Reply<One<Effect>> {
     let (start, end) = (cx.query.time("since")?, cx.query.time("until")?);
     let span = Span {
         start: start.unwrap_or(cx.deps().clock.now()),
-        end: end.unwrap_or(pd_domain::schedule::TIME_MAX),
+        end: end.unwrap_or(pd_domain::on_call::schedule::TIME_MAX),
     };
     if span.is_empty() {
         return Err(Error::invalid("until: must be after `since`"));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use pd_base::encoding::shell_quote;
 use pd_base::zone::Zone;
-use pd_domain::team_channel::TeamChannel;
+use pd_domain::notification::team_channel::TeamChannel;
 use pd_domain::user::{Channel, ContactMethod, User};
 use pd_wire::rest::analysis::Finding;
 use pd_wire::rest::reference::Reference;

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use pd_base::zone::Zone;
 use pd_domain::id::{ScheduleId, TeamId, UserId};
-use pd_domain::schedule::{OnCallSource, ResolvedSchedule, Shift, Span, clip, gaps, join_by_user};
+use pd_domain::on_call::schedule::{OnCallSource, Shift, gaps, join_by_user};
+use pd_domain::query::on_call::ResolvedSchedule;
+use pd_domain::span::{Span, clip};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::Many;
 use pd_wire::rest::shifts::{AgendaEntry, AgendaKind};

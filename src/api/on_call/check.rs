@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use crate::view::analysis_text::{PROBLEM, WARNING};
 use pd_base::zone::Zone;
 use pd_domain::analysis::check::{Finding, FindingKind, Rendered, check as prove, schedules_in_use};
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 use pd_wire::endpoints;
 use pd_wire::rest::analysis as wire;
 use pd_wire::rest::envelope::One;
@@ -17,7 +16,7 @@ use crate::rest::error::{Error, Reply};
 use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 use crate::view::View;
-use crate::view::analysis_text;
+use crate::view::analysis_text::{self, PROBLEM, WARNING};
 
 const WEEKS_DEFAULT: u64 = 4;
 const WEEKS_MAX: u64 = 26;

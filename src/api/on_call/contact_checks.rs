@@ -5,14 +5,12 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use pd_domain::command::Operation;
-use pd_domain::credential::destinations::{needs_verification, verification_subject};
 use pd_domain::id::{ContactMethodId, UserId};
+use pd_domain::query::access::destinations::{needs_verification, verification_subject};
 use pd_domain::user::User;
 use pd_wire::endpoints;
-use pd_wire::rest::contact_method::ContactMethod;
-use pd_wire::rest::contact_method::Verification;
-use pd_wire::rest::envelope::Many;
-use pd_wire::rest::envelope::One;
+use pd_wire::rest::contact_method::{ContactMethod, Verification};
+use pd_wire::rest::envelope::{Many, One};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};

@@ -3,15 +3,14 @@
 use pd_base::zone::Zone;
 use pd_domain::access::Access::Configure;
 use pd_domain::command::{CommandOutput, Operation};
-use pd_domain::cover::{CoverRequest, CoverStatus, Offer};
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::schedule::{Schedule, Span};
+use pd_domain::on_call::cover::{CoverRequest, CoverStatus, Offer};
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::span::Span;
 use pd_wire::endpoints;
 use pd_wire::rest::analysis::Period;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
-use pd_wire::rest::shifts::Effect;
-use pd_wire::rest::shifts::{Cover, CoverCreate};
+use pd_wire::rest::envelope::{One, Paged};
+use pd_wire::rest::shifts::{Cover, CoverCreate, Effect};
 
 use super::overrides::remaining_turn;
 use crate::rest::context::RequestContext;

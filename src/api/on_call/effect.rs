@@ -2,10 +2,10 @@
 
 use pd_as_code::shift_changes;
 use pd_domain::command::{Command, Operation};
-use pd_domain::incidents::decide::dry_run_command;
-use pd_domain::incidents::moved_shifts::{long_stretches, moved_shifts};
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::absence::merge_spans;
+use pd_domain::decide::dry_run_command;
+use pd_domain::query::on_call::moved_shifts::{long_stretches, moved_shifts};
+use pd_domain::span::merge_spans;
+use pd_domain::state::State;
 use pd_wire::rest::shifts::Effect;
 
 use crate::rest::context::RequestContext;

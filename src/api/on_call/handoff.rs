@@ -1,19 +1,18 @@
 //! `/handoffs/{schedule_id}`: what the next user is told. An addition of `pd`.
 
-use crate::view::View;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
-use pd_domain::handoff::{open_incidents, standing};
-use pd_domain::schedule::Schedule;
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::query::on_call::handoff::{open_incidents, standing};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::shifts::HandoffNoteUpdate;
-use pd_wire::rest::shifts::{HandedIncident, Handoff, HandoffNote};
+use pd_wire::rest::shifts::{HandedIncident, Handoff, HandoffNote, HandoffNoteUpdate};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::Reply;
 use crate::routes::Routes;
+use crate::view::View;
 
 const INCIDENTS_MAX: usize = 100;
 
@@ -43,7 +42,7 @@ async fn leave_note(
     get(cx, id).await
 }
 
-pub(super) fn show_note(view: &View<'_>, note: &pd_domain::handoff::HandoffNote) -> HandoffNote {
+pub(super) fn show_note(view: &View<'_>, note: &pd_domain::on_call::handoff::HandoffNote) -> HandoffNote {
     HandoffNote {
         text: note.text.to_string(),
         by: view.reference(note.by),

@@ -1,7 +1,7 @@
 //! `/last_resort`: who is paged when an escalation reaches nobody else. An addition of `pd`.
 
-use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
+use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;
 use pd_wire::rest::analysis::Finding;
 use pd_wire::rest::envelope::One;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use pd_base::zone::Zone;
-use pd_domain::analysis::reachability::reachability;
 use pd_domain::command::Operation;
-use pd_domain::credential::revocation::Revocation;
 use pd_domain::id::UserId;
-use pd_domain::offboarding::{Duty, duties, propose};
-use pd_domain::user::Urgency;
-use pd_domain::user::User;
+use pd_domain::on_call::duty::Duty;
+use pd_domain::query::access::revocation::Revocation;
+use pd_domain::query::offboarding::{duties, propose};
+use pd_domain::query::reachability::reachability;
+use pd_domain::user::{Urgency, User};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::shifts::{self as wire, Offboarding, OffboardingRequest};

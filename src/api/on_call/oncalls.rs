@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
-use pd_domain::incidents::oncall::{OnCallQuery, ShiftCache, iter_on_call};
-use pd_domain::schedule::Span;
+use pd_domain::query::on_call::{OnCallQuery, ShiftCache, iter_on_call};
+use pd_domain::span::Span;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::oncall::Oncall;

@@ -7,16 +7,17 @@ use pd_base::zone::Zone;
 use pd_domain::access::Access::Configure;
 use pd_domain::command::Operation;
 use pd_domain::id::{OverrideId, UserId};
-use pd_domain::schedule::changes::NewOverride;
-use pd_domain::schedule::{Schedule, Span, clip};
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::on_call::schedule::changes::NewOverride;
+use pd_domain::span::{Span, clip};
 use pd_domain::user::User;
 use pd_wire::endpoint::Ids;
 use pd_wire::endpoints;
 use pd_wire::rest::analysis::Period;
-use pd_wire::rest::envelope::Many;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::schedule as wire;
-use pd_wire::rest::schedule::{OverrideCreate, OverrideOutcome, OverridesCreate, OverridesCreated};
+use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::schedule::{
+    self as wire, OverrideCreate, OverrideOutcome, OverridesCreate, OverridesCreated,
+};
 use pd_wire::rest::shifts::Effect;
 
 use super::schedules::{check_range, is_instant};

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::cover::CoverStatus;
 use pd_domain::id::UserId;
-use pd_domain::incidents::decide::page_steps;
-use pd_domain::incidents::oncall::{OnCallQuery, on_call_entries};
-use pd_domain::involvement::{Involvement, OwnIncidents};
-use pd_domain::schedule::{Schedule, Span, TIME_MAX, join_by_user};
+use pd_domain::notification::page::page_steps;
+use pd_domain::on_call::cover::CoverStatus;
+use pd_domain::on_call::schedule::{Schedule, TIME_MAX, join_by_user};
+use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
+use pd_domain::query::on_call::{OnCallQuery, on_call_entries};
+use pd_domain::span::Span;
 use pd_domain::user::{Channel, Urgency, User};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;

@@ -4,19 +4,17 @@ use std::time::Duration;
 
 use pd_domain::command::{EscalationRuleFields, Operation, PolicyChange};
 use pd_domain::id::{EscalationRuleId, PolicyId, UserId};
-use pd_domain::policy::{DirectTarget, EscalationPolicy, Strategy, Target};
+use pd_domain::on_call::policy::{DirectTarget, EscalationPolicy, Strategy, Target};
 use pd_wire::endpoints;
-use pd_wire::rest::escalation_policy as wire;
 use pd_wire::rest::escalation_policy::{
-    AssignmentStrategyUpdate, EscalationPolicyUpdate, EscalationRuleUpdate,
+    self as wire, AssignmentStrategyUpdate, EscalationPolicyUpdate, EscalationRuleUpdate,
 };
 use pd_wire::rest::reference::ReferenceInput;
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, ids_of, variant_of};
-use crate::rest::listing::TeamFilter;
-use crate::rest::listing::{Filter, Order};
+use crate::rest::listing::{Filter, Order, TeamFilter};
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::View;

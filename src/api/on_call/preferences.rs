@@ -2,7 +2,7 @@
 
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
-use pd_domain::subscription::{Scope, Subscription, Topic};
+use pd_domain::user::subscription::{Scope, Subscription, Topic};
 use pd_domain::user::{Preferences, User};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
-use pd_domain::desired::fold_name;
-use pd_domain::schedule::Schedule;
-use pd_domain::schedule::rotation::RotationChange;
+use pd_domain::object::fold_name;
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::on_call::schedule::rotation::RotationChange;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::shifts::Effect;
-use pd_wire::rest::shifts::RotationUpdate;
+use pd_wire::rest::shifts::{Effect, RotationUpdate};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};

@@ -3,28 +3,25 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::rest::ranges::{check_cost, check_length, parse_time};
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
+use pd_domain::decide::preview_schedule as try_out;
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::incidents::decide::preview_schedule as try_out;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
-use pd_domain::schedule::{Restriction, Schedule, Span};
+use pd_domain::on_call::schedule::changes::{LayerFields, ScheduleChange};
+use pd_domain::on_call::schedule::{Restriction, Schedule};
+use pd_domain::span::Span;
+use pd_domain::state::State;
 use pd_wire::endpoints;
-use pd_wire::rest::envelope::Many;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
-use pd_wire::rest::schedule as wire;
-use pd_wire::rest::schedule::{LayerUpdate, ScheduleUpdate};
+use pd_wire::rest::envelope::{Many, One, Paged};
+use pd_wire::rest::schedule::{self as wire, LayerUpdate, ScheduleUpdate};
 use pd_wire::rest::user::User;
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{contains, id_of, ids_of, time_zone};
-use crate::rest::listing::TeamFilter;
-use crate::rest::listing::{Order, list_page};
+use crate::rest::listing::{Order, TeamFilter, list_page};
 use crate::rest::query::Query;
+use crate::rest::ranges::{check_cost, check_length, parse_time};
 use crate::rest::resource::{Editable, Resource, create, delete, update};
 use crate::routes::Routes;
 use crate::view::{RenderOptions, View};

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use pd_base::zone::Zone;
 use pd_domain::id::UserId;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::{Schedule, Shift, Span, clip};
+use pd_domain::on_call::schedule::{Schedule, Shift};
+use pd_domain::span::{Span, clip};
+use pd_domain::state::State;
 
 /// Overrides that are further from an import are not part of the same rota.
 const NEIGHBOR_DISTANCE_MAX: Duration = Duration::from_hours(90 * 24);

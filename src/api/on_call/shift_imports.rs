@@ -6,11 +6,13 @@ use pd_as_code::shift_changes;
 use pd_base::address;
 use pd_base::zone::Zone;
 use pd_domain::command::Operation;
-use pd_domain::desired::{Desired, DesiredSchedule, fold_name};
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::changes::NewOverride;
-use pd_domain::schedule::moves::moves;
-use pd_domain::schedule::{Schedule, Span, clip};
+use pd_domain::command::desired::{Desired, DesiredSchedule};
+use pd_domain::object::fold_name;
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::on_call::schedule::changes::NewOverride;
+use pd_domain::on_call::schedule::moves::moves;
+use pd_domain::span::{Span, clip};
+use pd_domain::state::State;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::shift_import::{

@@ -2,15 +2,14 @@
 
 use pd_domain::command::Operation;
 use pd_domain::id::TeamId;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::schedule::Schedule;
-use pd_domain::team::{Member, Team, TeamChange, TeamRole};
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::on_call::schedule::Schedule;
 use pd_domain::user::User;
+use pd_domain::user::team::{Member, Team, TeamChange, TeamRole};
 use pd_wire::endpoint::Ids;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::Paged;
-use pd_wire::rest::team as wire;
-use pd_wire::rest::team::{Membership, TeamUpdate};
+use pd_wire::rest::team::{self as wire, Membership, TeamUpdate};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};

@@ -2,31 +2,28 @@
 
 use std::sync::Arc;
 
-use crate::view::role_of;
 use axum::response::Response;
 use http::StatusCode;
 use pd_base::address;
 use pd_domain::command::{NewUser, Operation, UserChange};
 use pd_domain::id::UserId;
-use pd_domain::sealed::{Sealed, SealedKey};
+use pd_domain::object::sealed::{Sealed, SealedKey};
 use pd_domain::user::{Role, User};
 use pd_wire::endpoints;
 use pd_wire::rest::compat::License;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::user as wire;
-use pd_wire::rest::user::UserUpdate;
+use pd_wire::rest::user::{self as wire, UserUpdate};
 use serde_json::json;
 
 use crate::deps::Deps;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{self, contains};
-use crate::rest::listing::Filter;
-use crate::rest::listing::TeamFilter;
+use crate::rest::listing::{Filter, TeamFilter};
 use crate::rest::reply;
 use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
 use crate::routes::Routes;
-use crate::view::View;
+use crate::view::{View, role_of};
 
 pub(crate) fn routes() -> Routes {
     Routes::default()

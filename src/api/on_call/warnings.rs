@@ -6,10 +6,10 @@ use std::time::Duration;
 use pd_base::zone::Zone;
 use pd_domain::analysis::conflicts::{Conflict, conflicts};
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::incidents::state::State;
-use pd_domain::policy::Target;
-use pd_domain::schedule::absence::merge_spans;
-use pd_domain::schedule::{Schedule, Span, clip};
+use pd_domain::on_call::policy::Target;
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::span::{Span, clip, merge_spans};
+use pd_domain::state::State;
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;

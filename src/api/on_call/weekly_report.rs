@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
+use pd_domain::access::actor::Actor;
 use pd_domain::analysis::report::Week;
-use pd_domain::command::{Actor, Operation};
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::Span;
-use pd_domain::subscription::Topic;
+use pd_domain::command::Operation;
+use pd_domain::span::Span;
+use pd_domain::state::State;
 use pd_domain::user::User;
+use pd_domain::user::subscription::Topic;
 
 use crate::deps::Deps;
 use crate::incidents::history;

@@ -9,18 +9,19 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, header};
 use pd_base::time::Timestamp;
-use pd_domain::access::{Access, last_administrator};
+use pd_domain::access::Access;
+use pd_domain::access::token::{Scope, SessionKind, Token};
 use pd_domain::id::TokenId;
-use pd_domain::incidents::state::State;
-use pd_domain::token::{Scope, SessionKind, Token};
+use pd_domain::query::access::last_administrator;
+use pd_domain::state::State;
 use pd_pipeline::keyring::hex;
+use pd_wire::endpoint::{Route, SelfService, undocumented};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
 use super::context::Api;
 use super::error::Error;
 use super::{body_limit, foreign_text, redaction};
-use pd_wire::endpoint::{Route, SelfService, undocumented};
 
 const WINDOW: Duration = Duration::from_secs(60);
 /// Added to a refusal when no owner or admin is left who could grant more access.
@@ -217,7 +218,7 @@ impl Usage {
 
 #[cfg(test)]
 mod tests {
-    use pd_domain::token::Scope;
+    use pd_domain::access::token::Scope;
 
     use super::*;
 

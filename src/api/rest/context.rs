@@ -6,15 +6,16 @@ use axum::extract::FromRequestParts;
 use http::{Extensions, request};
 use pd_base::address;
 use pd_domain::access::Access;
-use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation, Rejection};
+use pd_domain::access::actor::Actor;
+use pd_domain::access::token::Token;
+use pd_domain::command::{CommandOutput, CommandResult, Operation, Rejection};
+use pd_domain::id::long_ids::LongIds;
 use pd_domain::id::{IdKey, ObjectId, UserId};
-use pd_domain::incident::ClosedIncident;
-use pd_domain::incident::{ResolveReason, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::incidents::table::Object;
-use pd_domain::long_ids::LongIds;
-use pd_domain::privacy::Viewer;
-use pd_domain::token::Token;
+use pd_domain::incident::{ClosedIncident, ResolveReason, Status};
+use pd_domain::query::privacy::Viewer;
+use pd_domain::state::State;
+use pd_domain::state::tables::InState;
+use pd_wire::endpoint::Route;
 
 use super::auth::{self, RateLimit};
 use super::body_limit::LargeBodies;
@@ -24,7 +25,6 @@ use super::links::Links;
 use super::query::Query;
 use crate::deps::Deps;
 use crate::view::View;
-use pd_wire::endpoint::Route;
 
 const IDEMPOTENCY_KEY_MAX: usize = 255;
 
@@ -128,7 +128,7 @@ impl RequestContext {
     }
 
     /// The object with this id. An invalid id is answered like an unknown one, with 404.
-    pub fn object<T: Object>(&self, id: &str) -> Result<Arc<T>, Error> {
+    pub fn object<T: InState>(&self, id: &str) -> Result<Arc<T>, Error> {
         let key = id.parse::<ObjectId>().ok().map(T::Id::from);
         let object = key.and_then(|key| T::table(&self.state).get(&key)).cloned();
         object.ok_or_else(|| Error::unknown_id(T::KIND.names().label, id))

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pd_domain::id::{ObjectId, TeamId};
-use pd_domain::incidents::state::State;
-use pd_domain::incidents::table::{Object, Table};
+use pd_domain::object::{Object, Table};
+use pd_domain::state::State;
 use pd_wire::rest::envelope::Page;
 
 use super::error::Error;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_base::time::{Timestamp, parse_local};
 use pd_base::zone::Zone;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 
 use super::error::Error;
 use super::fields::timestamp;

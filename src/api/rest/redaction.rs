@@ -7,8 +7,9 @@ use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use http::header;
 use http_body_util::BodyExt as _;
-use pd_domain::privacy::{PrivateData, Relation, hide_keys, is_visible};
-use pd_domain::token::Token;
+use pd_domain::access::token::Token;
+use pd_domain::query::privacy::{Relation, hide_keys, is_visible};
+use pd_domain::user::channel::PrivateData;
 
 use super::context::Api;
 use super::error::Error;

@@ -1,9 +1,8 @@
 //! What clients can do with every kind of configuration object: list, get, create, update and delete.
 
 use pd_domain::command::Operation;
-use pd_domain::incidents::table::Object;
-use pd_wire::rest::envelope::Paged;
-use pd_wire::rest::envelope::{Named, One};
+use pd_domain::state::tables::InState;
+use pd_wire::rest::envelope::{Named, One, Paged};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -13,7 +12,7 @@ use super::listing::{Filter, Order, list_page};
 use crate::view::View;
 
 /// A kind of object that clients can read and delete.
-pub(crate) trait Resource: Object + Send + Sync {
+pub(crate) trait Resource: InState + Send + Sync {
     /// As in answers.
     type Shown: Named + Serialize + Send;
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use pd_domain::activity::{AwayCause, Lapse, LapseKind, hour_of};
 use pd_domain::analysis::report::promise::{FirstPage, MissCause, MissedPage, first_page, intake};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::UnreachedReason;
+use pd_domain::system::activity::{AwayCause, Lapse, LapseKind, hour_of};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::report::{Miss, Promise};

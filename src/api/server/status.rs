@@ -6,7 +6,7 @@ use axum::extract::State as Extract;
 use axum::response::{IntoResponse as _, Response};
 use http::{StatusCode, Uri, header};
 use pd_domain::format;
-use pd_domain::incidents::state::{OpenCount, State};
+use pd_domain::state::{OpenCount, State};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::status::{Door, IncidentCounts, Quarantine, Quarantined, Status};
@@ -76,7 +76,7 @@ fn counts(state: &State) -> IncidentCounts {
 }
 
 fn doors(state: &State) -> Vec<Door> {
-    let door = |(id, door): (&uuid::Uuid, &pd_domain::incidents::state::Door)| Door {
+    let door = |(id, door): (&uuid::Uuid, &pd_domain::state::Door)| Door {
         door: id.to_string(),
         process: door.process.to_string(),
         opened_at: door.opened_at.to_iso(),

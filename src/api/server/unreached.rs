@@ -2,7 +2,7 @@
 //! do better.
 
 use pd_domain::incident::{Incident, LogEntryKind, NotifyOutcome};
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 
 /// Only the newest unreached incidents are searched, because the status is computed often.
 const INCIDENTS_SEARCHED: usize = 200;

@@ -2,14 +2,13 @@
 
 use std::cmp::Reverse;
 
-use pd_domain::change_event::{ChangeEvent, related};
+use pd_domain::event::change_event::ChangeEvent;
 use pd_domain::id::{IntegrationId, ServiceId, TeamId};
+use pd_domain::query::incidents::related_changes::related;
 use pd_domain::service::Service;
 use pd_wire::endpoints;
 use pd_wire::rest::change_event as wire;
-use pd_wire::rest::envelope::Many;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::envelope::{Many, One, Paged};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};

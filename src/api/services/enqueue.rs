@@ -4,9 +4,9 @@
 use axum::extract::{Path, Request};
 use http::{HeaderValue, Method, Uri, header};
 use pd_base::kind::EVENTS_V2;
-use pd_domain::incidents::state::State;
-use pd_domain::privacy::{key_of, placeholder_id};
+use pd_domain::query::privacy::{key_of, placeholder_id};
 use pd_domain::service::Service;
+use pd_domain::state::State;
 use pd_wire::endpoints;
 use tower::ServiceExt as _;
 

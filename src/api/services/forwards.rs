@@ -3,11 +3,11 @@
 use pd_as_code::requested_forward;
 use pd_as_code::text::enum_name;
 use pd_base::kind::Kind;
-use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
-use pd_domain::forward::Forward;
-use pd_domain::forward::queue::BACKLOG_AGE_MAX;
 use pd_domain::id::ObjectId;
+use pd_domain::notification::forward::Forward;
+use pd_domain::notification::forward::queue::BACKLOG_AGE_MAX;
+use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;
 use pd_wire::rest::forward::{self as wire, ForwardSettings};
 use pd_wire::rest::reference::Reference;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use pd_as_code::cron_of;
 use pd_domain::command::Operation;
-use pd_domain::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::{HeartbeatId, ServiceId};
-use pd_domain::service::RoutingKey;
+use pd_domain::service::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
 use pd_wire::endpoints;
 use pd_wire::rest::heartbeat::{self as wire, HeartbeatUpdate};
 use pd_wire::rest::reference::Reference;

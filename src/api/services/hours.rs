@@ -1,9 +1,8 @@
 //! Parses a service's urgency rule, support hours and scheduled actions.
 
 use pd_base::time::parse_time_of_day;
+use pd_domain::service::support_hours::{self as domain, Edge};
 use pd_domain::service::{HoursUrgency, UrgencyRule};
-use pd_domain::support_hours as domain;
-use pd_domain::support_hours::Edge;
 use pd_domain::user::Urgency;
 use pd_wire::rest::service::{HoursRule, IncidentUrgencyRule, RuleUrgency, ScheduledAction, SupportHours};
 

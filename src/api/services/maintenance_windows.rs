@@ -2,18 +2,15 @@
 
 use std::time::Duration;
 
-use crate::view::window_summary;
 use pd_base::time::Timestamp;
+use pd_domain::access::actor::Agent;
 use pd_domain::command::Operation;
-use pd_domain::expression::Condition;
+use pd_domain::event::expression::Condition;
 use pd_domain::id::{MaintenanceWindowId, ServiceId};
-use pd_domain::incident::Agent;
-use pd_domain::maintenance::{MaintenanceWindow, Weekly, WindowChange};
+use pd_domain::service::maintenance::{MaintenanceWindow, Weekly, WindowChange};
 use pd_wire::endpoints;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
-use pd_wire::rest::maintenance_window as wire;
-use pd_wire::rest::maintenance_window::{Recurrence, WindowUpdate};
+use pd_wire::rest::envelope::{One, Paged};
+use pd_wire::rest::maintenance_window::{self as wire, Recurrence, WindowUpdate};
 use pd_wire::rest::reference::Reference;
 
 use crate::rest::context::RequestContext;
@@ -22,7 +19,7 @@ use crate::rest::fields::{self, contains, ids_of, timestamp};
 use crate::rest::listing::TeamFilter;
 use crate::rest::resource::{Editable, Resource, create, delete, get, update};
 use crate::routes::Routes;
-use crate::view::View;
+use crate::view::{View, window_summary};
 
 pub(crate) fn routes() -> Routes {
     Routes::default()

@@ -18,25 +18,22 @@ pub(crate) mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::view::grouping;
 use pd_base::time::Timestamp;
 use pd_domain::command::{Operation, ServiceChange};
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::ServiceId;
-use pd_domain::incidents::state::State;
-use pd_domain::service::RoutingKey;
 use pd_domain::service::Service;
+use pd_domain::state::State;
 use pd_wire::endpoints;
-use pd_wire::rest::service as wire;
-use pd_wire::rest::service::ServiceUpdate;
+use pd_wire::rest::service::{self as wire, ServiceUpdate};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, timeout};
-use crate::rest::listing::TeamFilter;
-use crate::rest::listing::{Filter, Order};
+use crate::rest::listing::{Filter, Order, TeamFilter};
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
-use crate::view::View;
+use crate::view::{View, grouping};
 
 pub(super) fn routes() -> Routes {
     Routes::default()

@@ -1,6 +1,6 @@
 //! `GET /services/{id}/rules`: the event rules of a service in PagerDuty's form, with what it cannot say beside it.
 
-use pd_domain::rule::{Rule, RuleScope};
+use pd_domain::event::rule::{Rule, RuleScope};
 use pd_domain::service::Service;
 use pd_wire::endpoints;
 use serde_json::{Value, json};

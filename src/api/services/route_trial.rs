@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use pd_domain::decide::{EventDryRun, RuleResult, RuleStep, dry_run_event};
+use pd_domain::event::rule::RuleScope;
 use pd_domain::event::{DedupKey, Event};
+use pd_domain::fact::Fact;
 use pd_domain::id::{IncidentNumber, IntegrationId, ServiceId, UserId};
 use pd_domain::incident::{Incident, LogEntry};
-use pd_domain::incidents::decide::{EventDryRun, RuleResult, RuleStep, dry_run_event};
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
-use pd_domain::rule::RuleScope;
+use pd_domain::state::State;
 use pd_senders::events_v2::parse_sample;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -102,7 +102,7 @@ fn outcome(rehearsal: &EventDryRun) -> (Outcome, Option<IncidentNumber>) {
 fn routed_service(steps: &[RuleStep]) -> Option<ServiceId> {
     steps.iter().find_map(|step| match &step.outcome {
         RuleResult::Applied(effects) => effects.iter().find_map(|effect| match effect {
-            pd_domain::rule::RuleEffect::Routed(service) => Some(*service),
+            pd_domain::event::rule::RuleEffect::Routed(service) => Some(*service),
             _ => None,
         }),
         _ => None,

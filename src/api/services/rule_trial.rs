@@ -1,11 +1,11 @@
 //! `POST /event_rules/trial`: what a rule would have done to past alerts; nothing is stored.
 
 use futures_util::TryStreamExt as _;
+use pd_domain::access::actor::Agent;
 use pd_domain::analysis::report::pages;
-use pd_domain::desired::{Desired, DesiredRule};
-use pd_domain::incident::Agent;
-use pd_domain::incidents::decide::{RuleResult, dry_run_configuration, try_rule};
-use pd_domain::rule::{Rule, RuleScope};
+use pd_domain::command::desired::{Desired, DesiredRule};
+use pd_domain::decide::{RuleResult, dry_run_configuration, try_rule};
+use pd_domain::event::rule::{Rule, RuleScope};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::event_rule::EventRule;

@@ -2,20 +2,19 @@
 
 use pd_base::kind::Kind;
 use pd_channels::check_address;
-use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
+use pd_domain::command::stored_object::StoredObject;
 use pd_domain::id::ObjectId;
-use pd_domain::incidents::state::StoredObject;
-use pd_domain::privacy::placeholder_id;
-use pd_domain::subscriber::Endpoint;
-use pd_domain::webhook::{Scope, WebhookSubscription};
+use pd_domain::notification::endpoint::Endpoint;
+use pd_domain::notification::webhook::{Scope, WebhookSubscription};
+use pd_domain::query::privacy::placeholder_id;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_pipeline::keyring::hex;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
-use pd_wire::webhook as wire;
-use pd_wire::webhook::{Subscription, SubscriptionUpdate};
+use pd_wire::webhook::{self as wire, Subscription, SubscriptionUpdate};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};

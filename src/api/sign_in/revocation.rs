@@ -1,10 +1,10 @@
 //! `/users/{id}/revocations` for a lost device, and `/users/{id}/sso_account`: additions of `pd`.
 
+use pd_domain::access::sign_in::CodeKind;
+use pd_domain::access::token::Token;
 use pd_domain::command::Operation;
-use pd_domain::credential::revocation::Revocation;
-use pd_domain::schedule::{Feed, FeedScope};
-use pd_domain::sign_in::CodeKind;
-use pd_domain::token::Token;
+use pd_domain::on_call::schedule::{Feed, FeedScope};
+use pd_domain::query::access::revocation::Revocation;
 use pd_domain::user::User;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;

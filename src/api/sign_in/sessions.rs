@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{self, Administer};
+use pd_domain::access::sign_in::{CodeKind, Proof, Way};
+use pd_domain::access::token::{SessionKind, Token};
 use pd_domain::command::Operation;
-use pd_domain::sign_in::{CodeKind, Proof, Way};
-use pd_domain::token::{SessionKind, Token};
 use pd_domain::user::{Channel, User};
 use pd_wire::endpoints;
 use pd_wire::rest::analysis::Finding;
-use pd_wire::rest::envelope::One;
-use pd_wire::rest::envelope::Paged;
+use pd_wire::rest::envelope::{One, Paged};
 use pd_wire::rest::sign_in::{Invitation, Session, SignInCode};
 use pd_wire::rest::user::{Role, UserUpdate};
 

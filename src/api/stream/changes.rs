@@ -6,7 +6,7 @@ use imbl::ordmap::DiffItem;
 use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Incident, LogEntryKind};
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 
 /// What has changed: only identities, since the newest content is sent.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -123,9 +123,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use pd_domain::access::actor::Agent;
+    use pd_domain::id::AlertPosition;
     use pd_domain::id::{IdKey, UserId};
-    use pd_domain::incident::{Agent, Alert, AlertPosition, LogEntry};
-    use pd_domain::incidents::state::Account;
+    use pd_domain::incident::{Alert, LogEntry};
+    use pd_domain::state::Account;
 
     fn at(seconds: i64) -> Timestamp {
         Timestamp::from_millis(1_767_225_600_000 + seconds * 1_000)
@@ -245,7 +247,7 @@ mod tests {
             (changes.services, changes.oncalls)
         };
         assert_eq!(flags(&new), (false, false));
-        new.open_counts.insert("PSERVIC".parse().unwrap(), pd_domain::incidents::state::OpenCount::default());
+        new.open_counts.insert("PSERVIC".parse().unwrap(), pd_domain::state::OpenCount::default());
         assert_eq!(flags(&new), (true, false));
         let mut new = old.clone();
         let schedule =

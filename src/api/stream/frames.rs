@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incidents::state::State;
-use pd_domain::privacy::Viewer;
+use pd_domain::query::privacy::Viewer;
+use pd_domain::state::State;
 use pd_wire::rest::envelope::One;
 use pd_wire::stream::Gone;
 use serde::Serialize;

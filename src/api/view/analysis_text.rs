@@ -4,13 +4,12 @@ use std::borrow::Borrow;
 
 use pd_domain::analysis::check::{Finding, FindingKind, Why};
 use pd_domain::analysis::conflicts::Conflict;
-use pd_domain::analysis::reachability::Reachability;
 use pd_domain::analysis::simulation::{SimulatedMessage, SimulationEnd};
 use pd_domain::id::ScheduleId;
+use pd_domain::query::reachability::Reachability;
 use pd_domain::user::{Channel, Urgency};
 
-use crate::view::View;
-use crate::view::timeline_text;
+use crate::view::{View, timeline_text};
 
 /// Severities of findings.
 pub(crate) const PROBLEM: &str = "problem";

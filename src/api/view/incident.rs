@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use pd_base::time::Timestamp;
+use pd_domain::access::actor::Agent;
 use pd_domain::id::{IncidentNumber, LongId};
-use pd_domain::incident::{Agent, Hold, HoldReason, Incident, LogEntryKind, ResolveReason, Status};
+use pd_domain::incident::{Hold, HoldReason, Incident, LogEntryKind, ResolveReason, Status};
 use pd_domain::user::Urgency;
 use pd_pipeline::keyring::links::LinkGrant;
 use pd_wire::rest::incident as wire;

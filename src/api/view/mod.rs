@@ -27,21 +27,23 @@ use std::fmt::Display;
 
 use pd_base::kind::{Kind, Names};
 use pd_base::time::Timestamp;
+use pd_domain::access::actor::Agent;
+use pd_domain::id::long_ids::LongIds;
 use pd_domain::id::{
     IdKey, IncidentNumber, IntegrationId, LongId, ObjectId, PolicyId, PriorityId, ScheduleId, ServiceId,
     TeamId, UserId,
 };
-use pd_domain::incident::{Agent, ClosedIncident};
-use pd_domain::incidents::state::State;
-use pd_domain::incidents::table::{Id, Object};
-use pd_domain::long_ids::LongIds;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::privacy::Viewer;
-use pd_domain::schedule::Schedule;
+use pd_domain::incident::ClosedIncident;
+use pd_domain::notification::endpoint::Endpoint;
+use pd_domain::object::{Id, Object};
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::on_call::schedule::Schedule;
+use pd_domain::query::incidents::triage::PRIORITIES;
+use pd_domain::query::privacy::Viewer;
 use pd_domain::service::{Integration, Service};
-use pd_domain::subscriber::Endpoint;
-use pd_domain::team::Team;
-use pd_domain::triage::PRIORITIES;
+use pd_domain::state::State;
+use pd_domain::state::tables::InState;
+use pd_domain::user::team::Team;
 use pd_domain::user::{Channel, User};
 use pd_pipeline::keyring::Keyring;
 use pd_wire::rest::priority::Priority;
@@ -73,7 +75,7 @@ pub struct View<'a> {
 
 /// The id of an object to which answers refer.
 pub trait Referable: Id + Display + 'static {
-    type Object: Object<Id = Self>;
+    type Object: InState<Id = Self>;
 }
 
 impl Referable for UserId {
@@ -125,7 +127,7 @@ impl<'a> View<'a> {
     }
 
     /// The fields that every object begins with.
-    pub(super) fn head<T: Object>(&self, object: &T) -> Reference {
+    pub(super) fn head<T: InState>(&self, object: &T) -> Reference {
         self.head_in(T::KIND.names(), object.id().into(), object.name())
     }
 

@@ -2,8 +2,8 @@
 
 use pd_base::time::Timestamp;
 use pd_domain::id::{ContactMethodId, UserId};
-use pd_domain::incidents::decide::page_steps;
-use pd_domain::status_update::UpdateRecipients;
+use pd_domain::incident::status_update::UpdateRecipients;
+use pd_domain::notification::page::page_steps;
 use pd_domain::user::{Channel, ContactMethod, Urgency, User};
 use pd_wire::rest::status_update::{Destination, Recipient, Recipients};
 

@@ -1,8 +1,8 @@
 //! An incident's responder requests, status updates and links as clients see them.
 
 use pd_domain::id::LongId;
+use pd_domain::incident::responder::Responder;
 use pd_domain::incident::{Incident, LogEntry, LogEntryKind};
-use pd_domain::responder::Responder;
 use pd_wire::rest::link::Link;
 use pd_wire::rest::responder as wire;
 use pd_wire::rest::status_update::StatusUpdate;

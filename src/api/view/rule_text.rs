@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use pd_domain::event::rule::RuleEffect;
 use pd_domain::incident::{Hold, HoldReason, ReleaseReason};
-use pd_domain::rule::RuleEffect;
 
 use crate::view::View;
 

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::id::{ScheduleId, UserId};
-use pd_domain::schedule::{
-    Layer, LayerAbsence, Override, ResolvedSchedule, Restriction, Schedule, Shift, Span, clip, gaps,
-    join_by_user, percentage,
+use pd_domain::on_call::schedule::{
+    Layer, Override, Restriction, Schedule, Shift, gaps, join_by_user, percentage,
 };
+use pd_domain::query::on_call::{LayerAbsence, ResolvedSchedule};
+use pd_domain::span::{Span, clip};
 use pd_wire::rest::reference::Linked;
 use pd_wire::rest::schedule as wire;
 

@@ -1,12 +1,11 @@
 //! Services and integrations as clients see them.
 
 use pd_base::kind::Kind;
-use pd_domain::id::MaintenanceWindowId;
-use pd_domain::id::ServiceId;
-use pd_domain::maintenance::MaintenanceWindow;
+use pd_domain::id::{MaintenanceWindowId, ServiceId};
+use pd_domain::service::maintenance::MaintenanceWindow;
+use pd_domain::service::support_hours::{Edge, ScheduledAction, SupportHours};
+use pd_domain::service::vendor::Vendor;
 use pd_domain::service::{HoursUrgency, Integration, Service, UrgencyRule};
-use pd_domain::support_hours::{Edge, ScheduledAction, SupportHours};
-use pd_domain::vendor::Vendor;
 use pd_wire::rest::reference::{Linked, Reference};
 use pd_wire::rest::{integration as wire_integration, service as wire};
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
+use pd_domain::access::actor::Agent;
 use pd_domain::id::{LongId, UserId};
 use pd_domain::incident::{
-    Agent, EscalateReason, Incident, LogEntry, LogEntryKind, NotifyOutcome, UnacknowledgeReason,
+    EscalateReason, Incident, LogEntry, LogEntryKind, NotifyOutcome, UnacknowledgeReason,
 };
 use pd_domain::user::User;
+use pd_domain::user::channel::Channel;
 use pd_wire::rest::log_entry as wire;
 use pd_wire::rest::note::{Note, NoteChannel};
 use pd_wire::rest::reference::{Linked, Reference};

@@ -1,20 +1,20 @@
 //! The text of incidents' timelines. Log entries are typed; their sentences are written only here.
 
-use pd_domain::action::ActionKind;
+use pd_domain::access::actor::Agent;
 use pd_domain::event::DedupKey;
+use pd_domain::event::rule::RuleEffect;
+use pd_domain::incident::action::ActionKind;
+use pd_domain::incident::outage_page::OutagePage;
+use pd_domain::incident::responder::Reply;
 use pd_domain::incident::{
-    Agent, Alert, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
+    Alert, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
     ResolveReason, UnacknowledgeReason, UnreachedReason,
 };
-use pd_domain::outage::OutagePage;
-use pd_domain::purpose::Audience;
-use pd_domain::responder::Reply;
-use pd_domain::rule::RuleEffect;
-use pd_domain::schedule::{LevelOnCall, OnCall, OnCallSource};
+use pd_domain::notification::purpose::Audience;
+use pd_domain::on_call::schedule::{LevelOnCall, OnCall, OnCallSource};
 use pd_domain::user::Channel;
 
-use crate::view::View;
-use crate::view::rule_text;
+use crate::view::{View, rule_text};
 
 /// One sentence about a log entry: what happened, and why.
 pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry) -> String {

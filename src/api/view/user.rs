@@ -1,10 +1,10 @@
 //! Users, their contact methods and notification rules as clients see them.
 
 use pd_base::time::Timestamp;
-use pd_domain::channel::ExtraField;
-use pd_domain::credential::destinations::needs_verification;
 use pd_domain::id::UserId;
-use pd_domain::sealed::Sealed;
+use pd_domain::object::sealed::Sealed;
+use pd_domain::query::access::destinations::needs_verification;
+use pd_domain::user::channel::ExtraField;
 use pd_domain::user::{Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Role, User};
 use pd_wire::rest::reference::{Linked, Reference};
 use pd_wire::rest::{contact_method as wire_contact, notification_rule as wire_rule, user as wire};

@@ -18,9 +18,9 @@ use pd_api::rest::context::Api;
 use pd_api::rest::error::Error;
 use pd_api::rest::links::Links;
 use pd_base::error_text::excerpt;
-use pd_domain::credential::Origin;
-use pd_domain::sign_in::NewSession;
-use pd_domain::token::{SessionKind, Token};
+use pd_domain::access::credential::Origin;
+use pd_domain::access::sign_in::NewSession;
+use pd_domain::access::token::{SessionKind, Token};
 use pd_pipeline::keyring::hex;
 
 use super::cookies;

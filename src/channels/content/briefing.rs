@@ -2,7 +2,7 @@
 
 use pd_base::details::one_line;
 use pd_domain::incident::{EscalateReason, Incident, LogEntryKind};
-use pd_domain::purpose::Purpose;
+use pd_domain::notification::purpose::Purpose;
 use pd_pipeline::notify::transport::AboutIncident;
 
 use crate::text::cut;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use pd_domain::conference_bridge::ConferenceBridge;
 use pd_domain::id::IncidentNumber;
+use pd_domain::incident::conference_bridge::ConferenceBridge;
 use pd_domain::incident::{ResolveReason, Status};
-use pd_domain::purpose::Purpose;
+use pd_domain::notification::purpose::Purpose;
 use pd_domain::user::Channel;
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::AboutIncident;

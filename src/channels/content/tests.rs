@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use pd_domain::incident::{Agent, EscalateReason, LogEntry, LogEntryKind};
-use pd_domain::purpose::Purpose;
+use pd_domain::access::actor::Agent;
+use pd_domain::incident::{EscalateReason, LogEntry, LogEntryKind};
+use pd_domain::notification::purpose::Purpose;
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::MessageKind;
 use serde_json::{Value, json};

@@ -140,7 +140,7 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "a test")]
 
     use super::*;
-    use pd_domain::notify::NotificationId;
+    use pd_domain::notification::id::NotificationId;
     use pd_pipeline::notify::fixture;
     use pd_pipeline::notify::transport::MessageKind;
 

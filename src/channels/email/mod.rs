@@ -22,26 +22,26 @@ use askama::Template as _;
 use futures_util::future::BoxFuture;
 use lettre::message::Mailbox;
 use pd_base::address;
-use pd_domain::channel::Channel;
+use pd_base::clock::SharedClock;
+use pd_domain::user::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use self::ehlo_name::EhloName;
-pub use self::mail::PlainMail;
 use self::mail_content::MailContent;
-pub use self::oauth::{OAuthSettings, TokenSource};
 use self::refusal::RefusalCause;
-pub use self::relay::{Login, Password, Relay};
-pub use self::relay_problems::RelayProblem;
 use self::relay_problems::RelayProblems;
-pub use self::reply_address::ReplyAddress;
 use self::session::{EncodedMail, Limits, QUIT_MAX, RelayRefusal, RelayResult, Session};
-pub use self::settings::{Credentials, Settings};
 use super::content::Content;
 use super::driver::{Addresses, Connection, Driver, Route, Setup};
 use super::preview::Preview;
-use pd_base::clock::SharedClock;
-use pd_pipeline::notify::transport::{Message, Outcome, Transport};
-
 use super::{Proxy, text};
+
+pub use self::mail::PlainMail;
+pub use self::oauth::{OAuthSettings, TokenSource};
+pub use self::relay::{Login, Password, Relay};
+pub use self::relay_problems::RelayProblem;
+pub use self::reply_address::ReplyAddress;
+pub use self::settings::{Credentials, Settings};
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Email,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use data_encoding::HEXLOWER;
 use minijinja::value::{Serde, Value};
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::Message;
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};

@@ -19,27 +19,27 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use pd_base::address::AddressError;
+use pd_base::clock::SharedClock;
+use pd_base::time::Timestamp;
+use pd_domain::user::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use self::exec::Program;
 use self::fields::Request;
 use self::http::Http;
-pub(crate) use self::settings::Settings;
-pub(super) use self::settings::read_all;
 use self::settings::{Readers, Target};
-use super::driver::{Addresses, Connection, Driver, Setup};
-use super::preview::Preview;
-use crate::Proxy;
-use pd_base::address::AddressError;
-use pd_base::clock::SharedClock;
-use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::{Message, Outcome, Transport};
-
 use super::answers::Callbacks;
 use super::content::Content;
+use super::driver::{Addresses, Connection, Driver, Setup};
+use super::preview::Preview;
 use super::provider_client::read_secret;
 use super::providers::{Provider, Serves};
 use super::shared_room::read_only;
+use crate::Proxy;
+
+pub(crate) use self::settings::Settings;
+pub(super) use self::settings::read_all;
 
 const NAME_CHARS_MAX: usize = 32;
 const ADDRESS_CHARS_MAX: usize = 500;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use pd_base::config::{Section, non_empty, path, timeout};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use reqwest::Method;
 use reqwest::header::HeaderName;
 use url::Url;

@@ -145,7 +145,7 @@ mod tests {
 
     use std::sync::Arc;
 
-    use pd_domain::purpose::Purpose;
+    use pd_domain::notification::purpose::Purpose;
     use pd_pipeline::notify::fixture;
 
     use super::*;

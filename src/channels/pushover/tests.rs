@@ -1,12 +1,12 @@
 //! What Pushover is sent, and what its answers mean.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
+use pd_domain::notification::purpose::Purpose;
+use pd_pipeline::notify::fixture;
+use pd_pipeline::notify::transport::MessageKind;
 use serde_json::json;
 
 use super::*;
-use pd_domain::purpose::Purpose;
-use pd_pipeline::notify::fixture;
-use pd_pipeline::notify::transport::MessageKind;
 
 pub(crate) fn sent(message: &Message) -> BTreeMap<&'static str, String> {
     let settings = Settings {

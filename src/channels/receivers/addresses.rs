@@ -6,7 +6,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use pd_base::config::Cidr;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use url::{Host, Url};
 
 /// An address that may not be reached.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use reqwest::Response;
 use reqwest::header::{LOCATION, USER_AGENT};

@@ -13,20 +13,21 @@ use std::time::Duration;
 use pd_base::address::parsed_url;
 use pd_base::clock::{SharedClock, within};
 use pd_base::config::{Cidr, Section, timeout};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url, redirect};
 
-pub(crate) use self::addresses::AddressPolicy;
 use self::addresses::ForbiddenAddress;
-pub use self::addresses::is_public;
-pub use self::download::Downloads;
 use self::resolver::{Lookup, Resolver};
 use self::route::{LOOKUP_TIMEOUT, NoRoute, Route, Router};
 use super::http_client::causes;
 use super::proxy::{Proxy, refused_login};
 use super::text;
+
+pub(crate) use self::addresses::AddressPolicy;
+pub use self::addresses::is_public;
+pub use self::download::Downloads;
 
 /// Maximum size of a response that is read so that its connection can be reused.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;

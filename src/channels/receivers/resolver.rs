@@ -67,7 +67,7 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "a test")]
 
     use super::*;
-    use pd_domain::channel::Channel;
+    use pd_domain::user::channel::Channel;
 
     #[test]
     fn a_name_with_mixed_addresses_leads_to_the_public_ones_only() {

@@ -115,7 +115,7 @@ mod tests {
 
     use pd_base::clock::VirtualClock;
     use pd_base::time::Timestamp;
-    use pd_domain::channel::Channel;
+    use pd_domain::user::channel::Channel;
 
     use super::*;
     use crate::proxy::tests::read;

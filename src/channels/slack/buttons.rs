@@ -11,7 +11,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use futures_util::future::BoxFuture;
 use hmac::{Hmac, KeyInit, Mac};
 use pd_base::clock::{SharedClock, within};
-use pd_domain::answer::Choice;
+use pd_domain::notification::answer::Choice;
 use serde_json::{Value, json};
 use sha2::Sha256;
 use tokio::sync::{Mutex, mpsc};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::mutex::Mutex;
-use pd_domain::purpose::Purpose;
+use pd_domain::notification::purpose::Purpose;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport, Updated};
 use serde_json::{Value, json};
 

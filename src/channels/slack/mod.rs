@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use pd_base::address::AddressError;
 use pd_base::config::{Section, path, url, within};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use url::Url;
 
 use self::buttons::{Buttons, Replies};

@@ -3,12 +3,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use pd_base::time::Timestamp;
-use pd_domain::answer::Choice;
-use pd_domain::channel::Channel;
 use pd_domain::event::ellipsis;
+use pd_domain::notification::answer::Choice;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use serde_json::{Value, json};
 

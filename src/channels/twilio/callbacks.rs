@@ -1,8 +1,8 @@
 //! What Twilio calls `/answers/twilio` for: text messages and pressed keys, and reports of what did not arrive.
 
 use pd_base::time::Timestamp;
-use pd_domain::answer::consent::Consent;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
+use pd_domain::user::consent::Consent;
 use url::form_urlencoded;
 
 use super::errors::reported_failure;
@@ -145,7 +145,7 @@ mod tests {
     use aws_lc_rs::hmac;
     use base64::Engine as _;
     use http::HeaderMap;
-    use pd_domain::answer::Choice;
+    use pd_domain::notification::answer::Choice;
 
     use super::*;
     use crate::answers::DeliveryFailure;

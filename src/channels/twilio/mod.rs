@@ -13,17 +13,15 @@ mod voice;
 
 use std::sync::Arc;
 
-use pd_domain::channel::Channel;
+use pd_base::clock::SharedClock;
+use pd_domain::user::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome};
 use reqwest::RequestBuilder;
 use serde_json::Value;
 use url::Url;
 
 use self::callbacks::SignedCallbacks;
 use self::polling::Poller;
-pub use self::settings::{Sender, Settings};
-use pd_base::clock::SharedClock;
-use pd_pipeline::notify::transport::{Message, Outcome};
-
 use self::sms::Sms;
 use self::voice::Voice;
 use super::answers::{Callbacks, Polled};
@@ -31,6 +29,8 @@ use super::content::Content;
 use super::provider_client::{ProviderClient, read_secret};
 use super::providers::{Provider, Serves};
 use crate::Proxy;
+
+pub use self::settings::{Sender, Settings};
 
 /// In the configuration, in the status, and in the URL that Twilio calls.
 pub(super) const NAME: &str = "twilio";

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 
 use super::errors::reported_failure;

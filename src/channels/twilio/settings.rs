@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pd_base::address;
 use pd_base::config::{Section, path, timeout, url};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use url::{Host, Url};
 
 const API: &str = "https://api.twilio.com";

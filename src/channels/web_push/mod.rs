@@ -17,19 +17,20 @@ use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, Hea
 use pd_base::address::AddressError;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_domain::channel::{Channel, PUSH_SUBSCRIPTION_GONE};
+use pd_domain::user::channel::{Channel, PUSH_SUBSCRIPTION_GONE};
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use reqwest::{RequestBuilder, StatusCode};
 use serde_json::json;
 use url::Url;
 
 use self::crypto::ReceiverKeys;
-pub use self::crypto::public_key;
-pub(crate) use self::payload::Payload;
 use super::driver::{Addresses, Configured, Connection, Driver, Setup};
 use super::preview::Preview;
 use super::receivers::{self, Receivers, permanent};
 use super::text;
+
+pub use self::crypto::public_key;
+pub(crate) use self::payload::Payload;
 
 /// How long a service keeps a message for a device that is off. Who comes back later has the app.
 const KEPT_FOR: Duration = Duration::from_hours(4);

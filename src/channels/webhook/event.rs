@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use pd_base::details::one_line;
 use pd_base::time::Timestamp;
+use pd_domain::access::actor::Agent;
 use pd_domain::event::ellipsis;
 use pd_domain::id::{TeamId, UserId};
-use pd_domain::incident::{Agent, Incident, LogEntryKind};
-use pd_domain::incident_event::EventType;
-use pd_domain::purpose::Purpose;
-use pd_domain::responder::Reply;
+use pd_domain::incident::event_type::EventType;
+use pd_domain::incident::responder::Reply;
+use pd_domain::incident::{Incident, LogEntryKind};
+use pd_domain::notification::purpose::Purpose;
 use pd_pipeline::notify::transport::{AboutEntry, AboutIncident, Message, MessageKind};
 use pd_wire::event::Enqueue;
 use pd_wire::rest::incident::ConferenceBridge;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use pd_base::address;
 use pd_base::clock::SharedClock;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use serde_json::Value;
 

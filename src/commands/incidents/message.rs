@@ -1,7 +1,7 @@
 //! `pd message preview`: shows what messages about an incident say.
 
 use pd_client::Typed;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_wire::rest::message_preview::MessagePreview;
 use pd_wire::{endpoints, param};
 

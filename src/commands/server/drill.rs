@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
 use pd_client::{Client, Typed};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;
 use pd_wire::rest::drill::{CanarySummary, Drill, DrillKind, NewDrill, Percentiles};
 use pd_wire::rest::envelope::One;

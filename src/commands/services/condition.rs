@@ -1,6 +1,6 @@
 //! Checks the conditions of event rules and maintenance windows.
 
-use pd_domain::expression::Condition;
+use pd_domain::event::expression::Condition;
 
 use crate::error::CliError;
 use crate::output::escape;

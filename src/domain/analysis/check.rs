@@ -15,15 +15,13 @@ use pd_base::time::Timestamp;
 
 use super::conflicts::{Conflict, conflicts};
 use super::level::{self, RenderedSchedules, UnreachableCause};
-use super::reachability::{Reachability, reachability};
-use super::spans::minus;
+use crate::event::rule::RuleScope;
 use crate::id::{LayerId, PolicyId, ScheduleId, ServiceId, UserId};
-use crate::incidents::state::State;
-use crate::policy::{EscalationPolicy, EscalationRule, Target};
-use crate::rule::RuleScope;
-use crate::schedule::Span;
-use crate::schedule::absence::merge_spans;
+use crate::on_call::policy::{EscalationPolicy, EscalationRule, Target};
+use crate::query::reachability::{Reachability, reachability};
 use crate::service::Service;
+use crate::span::{Span, merge_spans, minus};
+use crate::state::State;
 use crate::user::{Channel, Urgency};
 
 pub use super::level::{RenderedSchedules as Rendered, UnreachableCause as Why};

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::reachability::reachability;
 use crate::id::{PolicyId, ScheduleId, UserId};
-use crate::incidents::state::State;
-use crate::policy::DirectTarget;
-use crate::schedule::absence::merge_spans;
-use crate::schedule::{OnCallSource, Schedule, Shift, Span, clip, gaps};
+use crate::on_call::policy::DirectTarget;
+use crate::on_call::schedule::{OnCallSource, Schedule, Shift, gaps};
+use crate::query::reachability::reachability;
+use crate::span::{Span, clip, merge_spans};
+use crate::state::State;
 use crate::user::{Channel, Urgency};
 
 /// Maximum cost of rendering another level's schedule for one range, in the units of [`Schedule::cost`].
@@ -108,8 +108,8 @@ fn shared_shifts(mut first: &[Shift], mut second: &[Shift]) -> Vec<(UserId, Span
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::incidents::tests::script::run;
-    use crate::incidents::tests::world::hours;
+    use crate::decide::tests::script::run;
+    use crate::decide::tests::world::hours;
 
     /// The conflicts of `ops` in the first day.
     fn found(story: &str) -> Vec<(String, Vec<Span>)> {

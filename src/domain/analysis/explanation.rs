@@ -11,17 +11,19 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 
 use super::not_paged;
-use crate::action::ActionKind;
+use crate::access::actor::Agent;
 use crate::id::{ContactMethodId, ScheduleId, UserId};
+use crate::incident::action::ActionKind;
+use crate::incident::responder::Reply;
 use crate::incident::{
-    Agent, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
-    ResolveReason, Status,
+    CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason,
+    Status,
 };
-use crate::incidents::state::State;
-use crate::notify::{self, NotificationId};
-use crate::purpose::Purpose;
-use crate::responder::Reply;
-use crate::schedule::ScheduleOnCall;
+use crate::notification::id::NotificationId;
+use crate::notification::purpose::Purpose;
+use crate::notify;
+use crate::on_call::schedule::ScheduleOnCall;
+use crate::state::State;
 use crate::user::{Channel, Occasion, Urgency, User};
 
 /// A message that takes less than this has not waited: sending takes time, too.

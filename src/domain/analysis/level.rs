@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::reachability::Reachability;
-use super::spans::{meet, minus};
 use crate::id::{ScheduleId, TeamId, UserId};
-use crate::incidents::state::State;
-use crate::policy::{DirectTarget, EscalationRule, Strategy, Target};
-use crate::schedule::absence::merge_spans;
-use crate::schedule::{LayerAbsence, Span, join_by_user};
+use crate::on_call::policy::{DirectTarget, EscalationRule, Strategy, Target};
+use crate::on_call::schedule::join_by_user;
+use crate::query::on_call::LayerAbsence;
+use crate::query::reachability::Reachability;
+use crate::span::{Span, meet, merge_spans, minus};
+use crate::state::State;
 
 /// The final schedules, each rendered once over a range.
 #[derive(Clone, PartialEq, Debug)]

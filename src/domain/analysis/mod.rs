@@ -9,10 +9,8 @@ pub mod conflicts;
 pub mod explanation;
 mod level;
 mod not_paged;
-pub mod reachability;
 pub mod report;
 pub mod simulation;
-pub(crate) mod spans;
 pub mod summary;
 
 #[cfg(test)]

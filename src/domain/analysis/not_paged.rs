@@ -8,9 +8,9 @@ use pd_base::time::Timestamp;
 use super::explanation::{EscalationStop, PageReason, TimedReason};
 use crate::id::UserId;
 use crate::incident::{Incident, LogEntry, LogEntryKind};
-use crate::incidents::state::State;
-use crate::policy::{DirectTarget, EscalationPolicy, EscalationRule, Strategy};
-use crate::schedule::LevelOnCall;
+use crate::on_call::policy::{DirectTarget, EscalationPolicy, EscalationRule, Strategy};
+use crate::on_call::schedule::LevelOnCall;
+use crate::state::State;
 
 /// Maximum number of explanations per user and level. Later ones would say the same.
 const ENTRIES_MAX: usize = 3;

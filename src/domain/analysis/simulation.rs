@@ -7,16 +7,17 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use uuid::Uuid;
 
+use crate::decide::{self, EventDryRun, dry_run_event, input};
 use crate::event::Event;
+use crate::fact::Fact;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, PageId};
-use crate::incidents::decide::{EventDryRun, dry_run_event};
-use crate::incidents::fact::{Fact, UserPaged};
-use crate::incidents::state::State;
+use crate::notification::page::UserPaged;
+use crate::notification::recipient::Recipient;
+use crate::notify;
 use crate::notify::input::AttemptOutcome;
-use crate::recipient::Recipient;
+use crate::state::State;
 use crate::user::Channel;
-use crate::{incidents, notify};
 
 /// How much time after the event is simulated.
 pub(crate) const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -251,8 +252,8 @@ impl<'a> Simulator<'a> {
             self.notify = sent.state;
             outcomes = self.outcomes(&sent.facts);
             self.end(&sent.facts);
-            let said: Vec<_> = sent.facts.into_iter().map(incidents::input::Input::Notify).collect();
-            let decided = incidents::decide::decide(&self.incidents, &said, now);
+            let said: Vec<_> = sent.facts.into_iter().map(input::Input::Notify).collect();
+            let decided = decide::decide(&self.incidents, &said, now);
             self.incidents = decided.state;
             facts = decided.facts;
             if said.is_empty() && facts.is_empty() {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use crate::access::actor::Agent;
 use crate::event::Severity;
 use crate::id::UserId;
-use crate::incident::{Agent, Alert, Incident, LogEntry, LogEntryKind};
-use crate::responder::Reply;
+use crate::incident::responder::Reply;
+use crate::incident::{Alert, Incident, LogEntry, LogEntryKind};
 
 /// Alerts whose summaries differ only in their source and in numbers.
 #[derive(Clone, PartialEq, Debug)]

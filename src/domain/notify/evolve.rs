@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 
-use super::limits::{FIRST_PAGE_QUIET, QUIET_SOURCE_PAUSE, REPORT_TIMEOUT};
+use super::Fact;
 use super::queue::{
     Rank, discount_message, end_expired, end_windows, insert, message_claimed, message_ended, message_failed,
     remove,
 };
 use super::state::{AwaitedReport, Notification, Page, Progress, State};
-use super::{Fact, NotificationId};
-use crate::format::legacy::{self, QueueRules};
 use crate::incident::{NotifyOutcome, PageId};
-use crate::incidents::fact::{PageContact, PageStep, UserPaged};
+use crate::notification::id::NotificationId;
+use crate::notification::limits::{FIRST_PAGE_QUIET, QUIET_SOURCE_PAUSE, REPORT_TIMEOUT};
+use crate::notification::page::{PageContact, PageStep, UserPaged};
+use crate::notify::legacy::{self, QueueRules};
 use crate::user::Channel;
 
 pub fn evolve(state: &mut State, fact: &Fact) {

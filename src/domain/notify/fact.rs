@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 use strum::{EnumDiscriminants, EnumString, VariantNames};
 use uuid::Uuid;
 
-use super::NotificationId;
-use crate::answer::conversation::MessageNote;
 use crate::id::{ContactMethodId, IncidentNumber, RecipientId, UserId, zero_if_none};
 use crate::incident::{CancelReason, NotifyOutcome, PageId};
-use crate::incidents::fact::{PageContact, UserPaged};
-use crate::purpose::Purpose;
+use crate::notification::answer::conversation::MessageNote;
+use crate::notification::id::NotificationId;
+use crate::notification::page::{PageContact, UserPaged};
+use crate::notification::purpose::Purpose;
 use crate::user::Channel;
 
 /// A recorded change of a page or its notifications.
@@ -131,4 +131,29 @@ pub enum Fact {
         epoch: u32,
         at: Timestamp,
     },
+}
+
+impl FactName {
+    /// Whether the incidents stage records it. The others are about providers.
+    pub fn concerns_incidents(self) -> bool {
+        match self {
+            Self::NotificationEnded
+            | Self::AttemptFailed
+            | Self::NotificationsCancelled
+            | Self::PageSettled
+            | Self::MessageNoted => true,
+            Self::PagePlanned
+            | Self::PageCheckPlanned
+            | Self::WindowsEnded
+            | Self::MessageDiscounted
+            | Self::NotificationPlanned
+            | Self::NotificationsClaimed
+            | Self::ClaimShortened
+            | Self::NotificationAdvanced
+            | Self::NotificationPostponed
+            | Self::FormatEnabled
+            | Self::EpochStarted
+            | Self::DeliveryFailed => false,
+        }
+    }
 }

@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::NotificationId;
+use crate::fact::Fact as IncidentsFact;
 use crate::id::ContactMethodId;
 use crate::incident::CancelReason;
-use crate::incidents;
+use crate::notification::id::NotificationId;
 use crate::user::Channel;
 
 /// One input. Timers are not inputs: claims that have expired at `now` are decided with every batch.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Input {
     /// A fact of the incidents stage.
-    Incidents(incidents::fact::Fact),
+    Incidents(IncidentsFact),
     /// A process has capacity for sending, so due notifications are claimed for it. Capacity that a batch does not use
     /// is forgotten.
     Capacity {
@@ -43,7 +43,7 @@ pub enum Input {
         chance: u64,
     },
     /// A process has stopped responding. It has probably died, but it may only be suspended. Each of these inputs releases
-    /// up to [`NOTIFICATIONS_PER_STEP`](super::limits::NOTIFICATIONS_PER_STEP) of its claims.
+    /// up to [`NOTIFICATIONS_PER_STEP`](crate::notification::limits::NOTIFICATIONS_PER_STEP) of its claims.
     ProcessFailed { process: Uuid },
 }
 

@@ -6,9 +6,8 @@
 pub mod decide;
 mod evolve;
 mod fact;
-mod id;
 pub mod input;
-pub mod limits;
+mod legacy;
 pub(crate) mod queue;
 mod receivers;
 pub mod snapshot;
@@ -16,5 +15,4 @@ pub mod state;
 
 pub use evolve::evolve;
 pub use fact::{Fact, FactName};
-pub use id::{InvalidNotificationId, NotificationId};
 pub use receivers::{FailingReceiver, ReceiverBacklog, merge_failures};

@@ -8,14 +8,14 @@ use imbl::OrdSet;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::NotificationId;
-use super::limits::{
+use super::state::{Notification, Progress, State, claim_expires_at};
+use crate::id::ContactMethodId;
+use crate::notification::id::NotificationId;
+use crate::notification::limits::{
     BUNDLE_WINDOW, CALL_WINDOW, CLOCK_SKEW_MAX, CONTACT_CLAIMS_MAX, HOUR, LIMITED_URGENT_WINDOW,
 };
-use super::state::{Notification, Progress, State, claim_expires_at};
-use crate::format::legacy::QueueRules;
-use crate::id::ContactMethodId;
-use crate::purpose::Purpose;
+use crate::notification::purpose::Purpose;
+use crate::notify::legacy::QueueRules;
 use crate::user::{Channel, Urgency};
 
 /// How important a notification is. An urgent one never waits for ordinary ones.

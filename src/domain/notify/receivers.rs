@@ -6,11 +6,11 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 
 use super::state::State;
-use crate::channel::Provider;
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome};
-use crate::incidents;
-use crate::recipient::Recipient;
+use crate::notification::recipient::Recipient;
+use crate::state::State as IncidentsState;
 use crate::user::Channel;
+use crate::user::channel::Provider;
 
 /// Notifications that are due, but wait because their contact method has too many in flight.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -74,7 +74,7 @@ impl State {
 /// Only the oldest unreached incidents are searched, because the status is computed every second.
 const UNREACHED_SEARCHED: usize = 200;
 
-impl incidents::state::State {
+impl IncidentsState {
     /// The URLs that failed for unreached incidents. The notify stage forgets these notifications after each attempt.
     pub fn failing_receivers(&self) -> Vec<FailingReceiver> {
         let oldest = self.reached_nobody.iter().take(UNREACHED_SEARCHED);

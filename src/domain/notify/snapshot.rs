@@ -5,12 +5,12 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::NotificationId;
 use super::queue::{ContactQueueId, Hour, Rank, insert, set_hour, start_window};
 use super::state::{Counts, Notification, Page, State};
-use crate::format::legacy::QueueRules;
 use crate::id::{PageSourceId, RecipientId};
 use crate::incident::PageId;
+use crate::notification::id::NotificationId;
+use crate::notify::legacy::QueueRules;
 
 /// A part of the state. The meaning of a name never changes.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

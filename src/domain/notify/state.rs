@@ -8,13 +8,13 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::NotificationId;
-use super::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_ANSWER_TIMEOUT, PROVIDER_TIMEOUT_MAX};
 use super::queue::{ContactQueue, ContactQueueId, Rank};
 use crate::id::{ContactMethodId, IncidentNumber, PageSourceId, RecipientId, UserId, zero_if_none};
 use crate::incident::PageId;
-use crate::incidents::fact::PageContact;
-use crate::purpose::Purpose;
+use crate::notification::id::NotificationId;
+use crate::notification::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_ANSWER_TIMEOUT, PROVIDER_TIMEOUT_MAX};
+use crate::notification::page::PageContact;
+use crate::notification::purpose::Purpose;
 use crate::user::{Channel, Urgency};
 
 /// The state of the notify stage. It does not keep notifications that have ended.

@@ -1,7 +1,7 @@
 //! Translates the usual templates of Grafana OnCall, which are Jinja with Python's methods, into expressions. What might
 //! mean something else here is `None`.
 
-use pd_domain::expression::CHARS_MAX;
+use pd_domain::event::expression::CHARS_MAX;
 
 use super::patterns;
 use crate::json::literal;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_base::integration::settings::{Opening, Settings, Templates};
 use pd_base::integration::{IntegrationKind, key_of_grafana_oncall};
-use pd_domain::expression::{Condition, Template};
+use pd_domain::event::expression::{Condition, Template};
 use pd_domain::user::Urgency;
 use pd_wire::configuration::seconds::length;
 use pd_wire::configuration::{Heartbeat, Integration, Service, Window};

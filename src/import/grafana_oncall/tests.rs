@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use pd_domain::expression::{Condition, Fields, Template};
+use pd_domain::event::expression::{Condition, Fields, Template};
 use pd_wire::configuration::{DurationValue, Schedule, Service};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Makes the services of a team: its routing rules become routes, its notification policies event rules.
 
 use pd_domain::event::ellipsis;
-use pd_domain::rule::NAME_CHARS_MAX;
+use pd_domain::event::rule::NAME_CHARS_MAX;
 use pd_senders::opsgenie::TEAMS_DETAIL;
 use pd_wire::configuration::seconds::{DAY, length};
 use pd_wire::configuration::{Rule, Service};

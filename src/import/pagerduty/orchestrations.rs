@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use pd_base::kind::{EVENTS_V2, Kind};
 use pd_domain::event::ellipsis;
-use pd_domain::expression::{CHARS_MAX, pcl};
-use pd_domain::rule::{NAME_CHARS_MAX, PAUSE_MAX};
+use pd_domain::event::expression::{CHARS_MAX, pcl};
+use pd_domain::event::rule::{NAME_CHARS_MAX, PAUSE_MAX};
 use pd_wire::configuration::{DurationValue, Integration, Orchestration, Rule, Service};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! Adds from the export of another `pd` what PagerDuty's API does not show.
 
-use pd_domain::privacy::placeholder_id;
+use pd_domain::query::privacy::placeholder_id;
 use pd_wire::configuration::Configuration;
 
 use super::Account;

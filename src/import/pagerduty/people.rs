@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use pd_base::address;
-use pd_domain::channel::Channel;
-use pd_domain::privacy::placeholder_id;
+use pd_domain::query::privacy::placeholder_id;
+use pd_domain::user::channel::Channel;
 use pd_wire::configuration::{ContactMethod, Member, NotificationRule, Team, User};
 use serde_json::Value;
 

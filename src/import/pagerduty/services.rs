@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
-use pd_domain::service::RoutingKey;
-use pd_domain::vendor::Vendor;
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::service::vendor::Vendor;
 use pd_wire::configuration::{DurationValue, Grouping, Integration, Service, SupportHours, Weekly, Window};
 use serde_json::Value;
 

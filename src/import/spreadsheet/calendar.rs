@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_base::encoding;
 use pd_base::zone::Zone;
-use pd_domain::schedule::calendar_filter::is_leave_title;
+use pd_domain::on_call::calendar_filter::is_leave_title;
 use pd_ical::shifts::{ShiftEvent, read_shift_events};
 
 use super::fold;

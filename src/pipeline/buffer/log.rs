@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use pd_domain::id::UserId;
 use pd_domain::incident::NotifyOutcome;
-use pd_domain::notify::NotificationId;
-use pd_domain::outage::{OutagePage, PageItem};
-use pd_domain::schedule::Span;
+use pd_domain::incident::outage_page::{OutagePage, PageItem};
+use pd_domain::notification::id::NotificationId;
+use pd_domain::span::Span;
 use pd_senders::events_v2;
 use pd_store::journal::{Entry, Error, JournalName, JournalStore, ReadResult, Seq};
 use serde::{Deserialize, Serialize};

@@ -15,16 +15,17 @@ use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_store::journal::{AppendResult, Entry, Error, FailureKind, JournalStore, Seq};
 use pd_wire::buffer as wire;
 use tokio::sync::watch;
 use uuid::Uuid;
 
 use self::log::NOTE_FORMAT;
-pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
 use self::saved_state::SavedState;
 use crate::overload::SenderId;
+
+pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
 
 /// The replay counts as running for this long after it has made progress.
 const REPLAY_PAUSE_MAX: Duration = Duration::from_secs(10);

@@ -37,7 +37,7 @@ impl Shares {
 
 #[cfg(test)]
 mod tests {
-    use pd_domain::service::RoutingKey;
+    use pd_domain::event::routing_key::RoutingKey;
 
     use super::*;
 

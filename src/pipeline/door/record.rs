@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
-use pd_domain::directions::Directions;
 use pd_domain::event::DedupKey;
-use pd_domain::heartbeat::PingKind;
-use pd_domain::service::RoutingKey;
+use pd_domain::event::directions::Directions;
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::service::heartbeat::PingKind;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -32,7 +32,7 @@ pub struct Head {
     pub ping: Option<PingHead>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directions: Option<Arc<Directions>>,
-    /// Whether the body is a [`ChangeReport`](pd_domain::change_event::ChangeReport).
+    /// Whether the body is a [`ChangeReport`](pd_domain::event::change_event::ChangeReport).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_change: bool,
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_wire::rest::drill::NewDrill;
 use strum::{EnumDiscriminants, EnumString, IntoStaticStr, VariantArray};
 

@@ -1,10 +1,10 @@
 //! Reads the routing keys from the incidents journal, in a small part of the time that the whole state takes.
 
+use pd_domain::evolve::evolve;
+use pd_domain::evolve::snapshot::{self, Record};
+use pd_domain::fact::Fact;
 use pd_domain::format;
-use pd_domain::incidents::evolve::evolve;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::snapshot::{self, Record};
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_store::journal::{Entry, JournalName, JournalStore, ReadResult, Seq, Snapshot};
 
 use crate::stage::filter_facts;

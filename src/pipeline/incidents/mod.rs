@@ -1,6 +1,6 @@
 //! The incidents stage: turns events, commands and the outcomes of pages into incidents.
 //!
-//! The rules are in [`pd_domain::incidents`]; this module gives them their inputs, in order.
+//! The rules are in [`pd_domain::decide`]; this module gives them their inputs, in order.
 
 mod keys;
 mod read;
@@ -9,15 +9,15 @@ use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
-use pd_domain::budget::Budget;
-use pd_domain::clock_step::ClockStep;
+use pd_domain::decide::decide_within;
+use pd_domain::decide::input::{FailedTrigger, Input, Poison};
 use pd_domain::event::{EventAction, EventAddress, Severity};
-use pd_domain::incidents::decide::decide_within;
-use pd_domain::incidents::evolve::evolve;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::input::{FailedTrigger, Input, Poison};
-use pd_domain::incidents::snapshot::{self, Record};
-use pd_domain::incidents::state::State;
+use pd_domain::evolve::evolve;
+use pd_domain::evolve::snapshot::{self, Record};
+use pd_domain::fact::Fact;
+use pd_domain::state::State;
+use pd_domain::system::budget::Budget;
+use pd_domain::system::clock_step::ClockStep;
 use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
 use uuid::Uuid;
 
@@ -59,7 +59,7 @@ impl Stage for Incidents {
     }
 
     fn has_timers_to_correct(&self, state: &State, now: Timestamp) -> bool {
-        pd_domain::incidents::decide::has_timers_to_correct(state, now)
+        pd_domain::decide::has_timers_to_correct(state, now)
     }
 
     fn records(state: &State) -> Box<dyn Iterator<Item = Record> + Send + '_> {

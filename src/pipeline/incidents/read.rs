@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use pd_base::encoding::{self, truncate_middle};
-use pd_domain::change_event::IncomingChange;
 use pd_domain::command::Command;
+use pd_domain::decide::input::{FailedTrigger, Input, Poison};
+use pd_domain::event::change_event::IncomingChange;
 use pd_domain::event::{DedupKey, Event, EventAddress, RawBody, ellipsis};
-use pd_domain::heartbeat::{DETAIL_CHARS_MAX, Ping};
-use pd_domain::incidents::input::{FailedTrigger, Input, Poison};
 use pd_domain::notify;
+use pd_domain::service::heartbeat::{DETAIL_CHARS_MAX, Ping};
 use pd_senders::events_v2;
 use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
 use uuid::Uuid;

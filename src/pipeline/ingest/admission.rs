@@ -376,7 +376,7 @@ fn lock(gate: &Mutex<AdmissionState>) -> MutexGuard<'_, AdmissionState> {
 #[cfg(test)]
 mod tests {
     use pd_base::clock::SystemClock;
-    use pd_domain::service::RoutingKey;
+    use pd_domain::event::routing_key::RoutingKey;
 
     use super::*;
 

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_domain::directions::Ignored;
+use pd_domain::event::directions::Ignored;
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::event::unapplied::{Reason, Unapplied};
 use pd_domain::event::{DedupKey, EventAction, EventAddress, ellipsis};
 use pd_domain::id::IntegrationId;
 use pd_domain::incident::{Alert, Incident};
-use pd_domain::incidents::state::State;
-use pd_domain::service::RoutingKey;
-use pd_domain::unapplied::{Reason, Unapplied};
+use pd_domain::state::State;
 use pd_senders::events_v2::ParsedEvent;
 use pd_wire::rest::integration as wire;
 use uuid::Uuid;

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::clock::within;
-use pd_domain::command::{Actor, Command, CommandResult, Operation, Rejection};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{Command, CommandResult, Operation, Rejection, min_format};
 use pd_domain::format;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_store::journal::ENTRY_BYTES_MAX;
 use tokio::sync::watch;
 use uuid::Uuid;
@@ -61,7 +62,7 @@ impl CommandIntake {
         if !format::is_legacy(needed) {
             self.wait_for_migration().await?;
         }
-        if let Err(rejection) = format::check(needed, self.deps.state.borrow().format) {
+        if let Err(rejection) = min_format::check(needed, self.deps.state.borrow().format) {
             return Ok(CommandResult::Rejected(rejection));
         }
         let now = self.deps.clock.now();

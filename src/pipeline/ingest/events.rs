@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{DedupKey, EventAction};
-use pd_domain::incidents::state::State;
-use pd_domain::service::RoutingKey;
+use pd_domain::state::State;
 use pd_senders::events_v2::{self, EventError, ParsedEvent, guess_routing_key};
 use pd_wire::event::EventResponse;
 use sha2::{Digest as _, Sha256};

@@ -10,8 +10,8 @@ use http_body_util::BodyExt as _;
 use pd_base::clock::within;
 use pd_base::encoding::{self, HeadAndTail, truncate_middle};
 use pd_base::time::Timestamp;
-use pd_domain::heartbeat::PingKind;
-use pd_domain::service::RoutingKey;
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::service::heartbeat::PingKind;
 use pd_wire::event::EventResponse;
 use url::form_urlencoded;
 

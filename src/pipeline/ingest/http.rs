@@ -13,7 +13,7 @@ use axum::routing::{get, post};
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
-use pd_domain::service::RoutingKey;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_senders::events_v2::{EVENT_BYTES_MAX, EVENT_BYTES_READ};
 use pd_wire::endpoints::{PING_HEARTBEAT, SEND_EVENT};
 use pd_wire::event::EventResponse;

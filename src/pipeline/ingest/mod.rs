@@ -18,8 +18,16 @@ mod writer;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use pd_base::clock::SharedClock;
+use pd_base::ids::SharedIds;
+use pd_domain::state::State;
+use pd_store::journal::{JournalName, JournalStore, Seq};
 use tokio::sync::watch;
 use uuid::Uuid;
+
+use crate::buffer::Buffer;
+use crate::overload::StageProgress;
+use crate::stage::{WakeReason, Wakeup};
 
 pub use admission::{Admission, Gauge, Limits};
 pub use arrivals::Origin;
@@ -32,15 +40,6 @@ pub use registration::{FirstDoor, close_others, register};
 pub use tally::Tally;
 pub use translated::{Content, Translated};
 pub use writer::{Writer, Written};
-
-use pd_base::clock::SharedClock;
-use pd_base::ids::SharedIds;
-use pd_domain::incidents::state::State;
-use pd_store::journal::{JournalName, JournalStore, Seq};
-
-use crate::buffer::Buffer;
-use crate::overload::StageProgress;
-use crate::stage::{WakeReason, Wakeup};
 
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum IngestError {

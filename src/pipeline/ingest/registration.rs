@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_store::journal::{AppendResult, Entry, Error, JournalName, JournalStore};
 use tokio::sync::OnceCell;
 use uuid::Uuid;

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_domain::activity::{Lapse, LapseKind, RefusalCause};
 use pd_domain::event::ellipsis;
 use pd_domain::id::HeartbeatId;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
+use pd_domain::system::activity::{Lapse, LapseKind, RefusalCause};
 
 use super::IngestError;
 use super::arrivals::TEXT_CHARS_MAX;

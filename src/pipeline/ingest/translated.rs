@@ -6,11 +6,11 @@ use std::time::Duration;
 use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
-use pd_domain::change_event::ChangeReport;
-use pd_domain::directions::{Directions, Ignored};
+use pd_domain::event::change_event::ChangeReport;
+use pd_domain::event::directions::{Directions, Ignored};
 use pd_domain::event::ellipsis;
-use pd_domain::incidents::state::State;
-use pd_domain::service::RoutingKey;
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::state::State;
 use pd_senders::events_v2;
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use pd_base::time::Timestamp;
-use pd_domain::answer::{AnswerGrant, TOKEN_CHARS_MIN};
 use pd_domain::id::IncidentNumber;
+use pd_domain::notification::answer::{AnswerGrant, TOKEN_CHARS_MIN};
 use subtle::ConstantTimeEq as _;
 
 use super::{Keyring, Keys, mac};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use pd_base::ids::Ids;
-use pd_domain::sealed::Sealed;
-use pd_domain::subscriber::Endpoint;
+use pd_domain::notification::endpoint::Endpoint;
+use pd_domain::object::sealed::Sealed;
 
 use super::Keyring;
 

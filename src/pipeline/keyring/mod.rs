@@ -24,7 +24,7 @@ use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use pd_base::ids::Ids;
 use pd_base::time::Timestamp;
-use pd_domain::sealed::{Fingerprinter, Sealed, SealedKey};
+use pd_domain::object::sealed::{Fingerprinter, Sealed, SealedKey};
 use sha2::Sha256;
 
 pub use self::file::{RotationResult, rotate};

@@ -5,9 +5,9 @@
 use std::sync::LazyLock;
 
 use data_encoding::{BASE32_NOPAD, Encoding, Specification};
-use pd_domain::cover::CoverRequest;
 use pd_domain::id::UserId;
-use pd_domain::incidents::state::State;
+use pd_domain::on_call::cover::CoverRequest;
+use pd_domain::state::State;
 use subtle::ConstantTimeEq as _;
 
 use super::{Keyring, Keys, mac};

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use pd_base::clock::within;
 use pd_base::mutants::{self, Mutant};
-use pd_domain::notify::NotificationId;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::limits::PROVIDER_TIMEOUT_MAX;
 use pd_domain::notify::input::AttemptOutcome;
-use pd_domain::notify::limits::PROVIDER_TIMEOUT_MAX;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::compose::{self, MessageContext, Recheck};

@@ -5,19 +5,21 @@ use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
-use pd_domain::channel::{Channel, Provider};
-use pd_domain::credential::destinations::{needs_verification, verification_subject};
+use pd_domain::access::actor::Agent;
 use pd_domain::id::{IncidentNumber, LongId};
-use pd_domain::incident::{Agent, CancelReason, Incident, Status};
-use pd_domain::incident_event::IncidentEvent;
-use pd_domain::incidents::state::State;
-use pd_domain::notice::Notice;
-use pd_domain::notify::NotificationId;
-use pd_domain::purpose::Purpose;
-use pd_domain::recipient::Recipient;
-use pd_domain::responder::{Reply, Responder};
-use pd_domain::shift_notice::ShiftNotice;
+use pd_domain::incident::event_type::IncidentEvent;
+use pd_domain::incident::responder::{Reply, Responder};
+use pd_domain::incident::{CancelReason, Incident, Status};
+use pd_domain::notification::answer::AnswerGrant;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::notice::Notice;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::on_call::shift_notice::ShiftNotice;
+use pd_domain::query::access::destinations::{needs_verification, verification_subject};
+use pd_domain::state::State;
 use pd_domain::user::Urgency;
+use pd_domain::user::channel::{Channel, Provider};
 
 use super::notices::Writer;
 use super::sender::{Claim, Item};
@@ -25,7 +27,6 @@ use super::transport::{AboutEntry, AboutIncident, AboutShift, Addressee, Message
 use super::why::why;
 use crate::keyring::Keyring;
 use crate::keyring::links::LinkGrant;
-use pd_domain::answer::AnswerGrant;
 
 /// Creates the URLs of this installation.
 #[derive(Clone, Debug)]

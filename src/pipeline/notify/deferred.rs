@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::notify::{Fact, NotificationId};
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notify::Fact;
 use uuid::Uuid;
 
 /// Maximum number of deferred notifications. Of more, those whose time ends first are dropped.

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::channel::{Channel, Provider, SendLimits};
 use pd_domain::id::ContactMethodId;
+use pd_domain::user::channel::{Channel, Provider, SendLimits};
 use tokio::sync::Semaphore;
 
 use super::breaker::{Breaker, PAUSE_FIRST, URGENT_PAUSE_CAP};

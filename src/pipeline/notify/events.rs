@@ -9,8 +9,8 @@ use futures_util::{StreamExt as _, stream};
 use pd_base::clock::{Clock, within};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::StoredEvent;
-use pd_domain::incident_event::EventType;
-use pd_domain::purpose::Purpose;
+use pd_domain::incident::event_type::EventType;
+use pd_domain::notification::purpose::Purpose;
 use pd_store::journal;
 
 use super::transport::AboutIncident;

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
+use pd_domain::access::actor::Agent;
 use pd_domain::event::{DedupKey, EventAddress, EventExcerpt, Severity};
 use pd_domain::id::{IdKey, IncidentNumber, IntegrationId, LongId};
-use pd_domain::incident::{Agent, Alert, Assignment, Escalation, Incident, PageId, Status};
-use pd_domain::notify::NotificationId;
-use pd_domain::purpose::Purpose;
-use pd_domain::recipient::Recipient;
+use pd_domain::incident::{Alert, Assignment, Escalation, Incident, PageId, Status};
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::recipient::Recipient;
 use pd_domain::user::Urgency;
 use uuid::Uuid;
 

@@ -1,10 +1,11 @@
 //! Results of this process's sending, per channel. They can be read at any time.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
-use pd_domain::channel::Channel;
 use pd_domain::notify::input::AttemptOutcome;
+use pd_domain::user::channel::Channel;
 
 /// Counts since this process started.
 #[derive(Debug)]

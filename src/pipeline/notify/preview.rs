@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use pd_base::clock::SharedClock;
-use pd_domain::channel::Channel;
 use pd_domain::id::UserId;
 use pd_domain::incident::{Incident, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::purpose::Purpose;
-use pd_domain::recipient::Recipient;
+use pd_domain::notification::answer::AnswerGrant;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 
 use super::compose::{self, Links, MessageContext};
 use super::events::EventLoader;
 use super::transport::{Addressee, Message, MessageKind};
 use crate::keyring::Keyring;
-use pd_domain::answer::AnswerGrant;
 
 pub struct Previewer {
     pub keyring: Arc<Keyring>,

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use pd_domain::incident::Incident;
-use pd_domain::incidents::state::State;
-use pd_domain::privacy::{hide_keys, without_keys};
-use pd_domain::recipient::Recipient;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::query::privacy::{hide_keys, without_keys};
+use pd_domain::state::State;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

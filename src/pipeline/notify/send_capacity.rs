@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use pd_base::mutex::Mutex;
-use pd_domain::channel::{Channel, SendLimits};
+use pd_domain::user::channel::{Channel, SendLimits};
 use tokio::sync::watch;
 
 /// With a fast provider, as much is claimed as it can send in this time: each claim has to be durable first, which may

@@ -14,18 +14,18 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
-use pd_domain::channel::{Channel, Provider};
 use pd_domain::id::IncidentNumber;
-use pd_domain::incidents;
-use pd_domain::incidents::fact::PageContact;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::limits::{CLAIM_DEADLINE, PROVIDER_PATIENCE};
+use pd_domain::notification::page::PageContact;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::notify::Fact;
 use pd_domain::notify::input::{AttemptOutcome, Input};
-use pd_domain::notify::limits::{CLAIM_DEADLINE, PROVIDER_PATIENCE};
 use pd_domain::notify::state::State;
-use pd_domain::notify::{Fact, NotificationId};
-use pd_domain::purpose::Purpose;
-use pd_domain::recipient::Recipient;
-use pd_domain::user::Urgency;
-use pd_domain::user::User;
+use pd_domain::state::State as IncidentsState;
+use pd_domain::user::channel::{Channel, Provider};
+use pd_domain::user::{Urgency, User};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -50,7 +50,7 @@ const RETRY_SPREAD: Duration = Duration::from_secs(10);
 const LAST_BATCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reads the latest state of the incidents that this process knows.
-pub type NewestIncidents = Arc<dyn Fn() -> Arc<incidents::state::State> + Send + Sync>;
+pub type NewestIncidents = Arc<dyn Fn() -> Arc<IncidentsState> + Send + Sync>;
 
 pub struct Deps {
     /// Id of this process in claims.
@@ -96,7 +96,7 @@ impl Claim {
     }
 
     /// `None`: the recipient is no user, or was deleted.
-    pub(super) fn user<'a>(&self, state: &'a incidents::state::State) -> Option<&'a Arc<User>> {
+    pub(super) fn user<'a>(&self, state: &'a IncidentsState) -> Option<&'a Arc<User>> {
         state.users.get(&self.recipient.user()?)
     }
 
@@ -426,11 +426,7 @@ impl Task {
 }
 
 /// Empty if the channel has a single provider, or if the recipient was deleted: the attempt deals with that.
-fn host_of(
-    claim: &Claim,
-    state: &incidents::state::State,
-    keyring: &Keyring,
-) -> Result<String, keyring::Error> {
+fn host_of(claim: &Claim, state: &IncidentsState, keyring: &Keyring) -> Result<String, keyring::Error> {
     let channel = claim.contact.channel;
     if channel.spec().provider != Provider::PerAddress {
         return Ok(String::new());

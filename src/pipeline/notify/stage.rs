@@ -5,14 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::budget::Budget;
+use pd_domain::fact::{self, Fact as IncidentsFact};
 use pd_domain::format;
-use pd_domain::incidents;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::limits::NOTIFICATIONS_PER_STEP;
 use pd_domain::notify::input::Input;
-use pd_domain::notify::limits::NOTIFICATIONS_PER_STEP;
 use pd_domain::notify::snapshot::{self, Record};
 use pd_domain::notify::state::State;
-use pd_domain::notify::{Fact, NotificationId, decide, evolve};
+use pd_domain::notify::{Fact, decide, evolve};
+use pd_domain::state::State as IncidentsState;
+use pd_domain::system::budget::Budget;
 use pd_domain::user::Channel;
 use pd_store::journal::{Entry, JournalName, Seq};
 use tokio::sync::watch;
@@ -83,7 +85,7 @@ impl Notify {
 impl Loop<Notify> {
     /// Delays the migration of this stage until the incidents stage is migrated. Otherwise that stage would discard the
     /// messages recorded in between, and replies to them would not be matched.
-    pub fn migrate_after(&mut self, incidents: &Handle<impl Stage<State = incidents::state::State>>) {
+    pub fn migrate_after(&mut self, incidents: &Handle<impl Stage<State = IncidentsState>>) {
         let status = incidents.status.clone();
         let incidents = incidents.state.clone();
         self.block_start(move |state| {
@@ -171,7 +173,7 @@ impl Stage for Notify {
     }
 
     fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
-        let facts = filter_facts(log, seq, entry, incidents::fact::FactName::concerns_notify)?;
+        let facts = filter_facts(log, seq, entry, fact::FactName::concerns_notify)?;
         let arrival =
             |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Incidents) };
         Ok(facts.into_iter().map(arrival).collect())
@@ -181,11 +183,11 @@ impl Stage for Notify {
     /// once.
     fn quarantine(&self, _: &InputPosition, input: &Input, _: Arc<str>) -> Option<Input> {
         match input {
-            Input::Incidents(incidents::fact::Fact::UserPaged(page)) => {
+            Input::Incidents(IncidentsFact::UserPaged(page)) => {
                 let mut page = page.clone();
                 page.steps.clear();
                 page.spare.clear();
-                Some(Input::Incidents(incidents::fact::Fact::UserPaged(page)))
+                Some(Input::Incidents(IncidentsFact::UserPaged(page)))
             }
             Input::Incidents(_)
             | Input::Capacity { .. }

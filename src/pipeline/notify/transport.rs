@@ -8,10 +8,10 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::id::{TeamId, UserId};
 use pd_domain::incident::{Incident, LogEntry, Status, StoredEvent};
-use pd_domain::notify::NotificationId;
-use pd_domain::purpose::Purpose;
-use pd_domain::recipient::Recipient;
-use pd_domain::shift_notice::ShiftNoticeKind;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::on_call::shift_notice::ShiftNoticeKind;
 use pd_domain::user::Urgency;
 
 /// A message that is ready to be sent: its address is open, and its content is the latest known.

@@ -11,13 +11,14 @@ use futures_util::future::join_all;
 use imbl::ordmap::DiffItem;
 use pd_base::clock::{SharedClock, within};
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
 use pd_domain::id::{ContactMethodId, IncidentNumber, UserId};
+use pd_domain::incident::responder::{Reply, Responder};
 use pd_domain::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::purpose::{Audience, Purpose};
-use pd_domain::recipient::Recipient;
-use pd_domain::responder::{Reply, Responder};
+use pd_domain::notification::answer::AnswerGrant;
+use pd_domain::notification::purpose::{Audience, Purpose};
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 use tokio::sync::watch;
 
 use super::compose::{self, Links, MessageContext};
@@ -25,7 +26,6 @@ use super::events::EventLoader;
 use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, Updated};
 use super::why;
 use crate::keyring::Keyring;
-use pd_domain::answer::AnswerGrant;
 
 /// Changes within this time are shown together: an answer changes an incident several times.
 const ROUND_MIN: Duration = Duration::from_millis(200);

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::details::one_line;
+use pd_domain::access::actor::Agent;
 use pd_domain::event::ellipsis;
 use pd_domain::id::UserId;
-use pd_domain::incident::{Agent, EscalateReason, Incident, LogEntry, LogEntryKind, ResolveReason, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::purpose::Purpose;
+use pd_domain::incident::{EscalateReason, Incident, LogEntry, LogEntryKind, ResolveReason, Status};
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::state::State;
 
 /// A note of whoever escalates is the reason if it is written within this time, before or after.
 const NOTE_DISTANCE_MAX: Duration = Duration::from_secs(300);

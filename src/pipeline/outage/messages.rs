@@ -8,16 +8,16 @@ use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
 use pd_base::zone::Zone;
-use pd_domain::channel::Channel;
+use pd_domain::decide::outage::AlertSummary;
 use pd_domain::event::ellipsis;
 use pd_domain::id::UserId;
 use pd_domain::incident::{NotifyOutcome, PageId};
-use pd_domain::incidents::fact::PageContact;
-use pd_domain::incidents::state::State;
-use pd_domain::notify::NotificationId;
-use pd_domain::notify::limits::PROVIDER_TIMEOUT_MAX;
-use pd_domain::outage::AlertSummary;
-use pd_domain::recipient::Recipient;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::limits::PROVIDER_TIMEOUT_MAX;
+use pd_domain::notification::page::PageContact;
+use pd_domain::notification::recipient::Recipient;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 
 use crate::keyring::Keyring;
 use crate::notify::compose::{Links, MessageContext};
@@ -175,7 +175,7 @@ fn shorten(text: &str, chars_max: usize) -> String {
 #[cfg(test)]
 mod tests {
     use pd_base::time::Timestamp;
-    use pd_domain::outage::AlertStatus;
+    use pd_domain::decide::outage::AlertStatus;
 
     use super::*;
 

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt as _};
-use pd_domain::activity::{Activity, Lapse, LapseKind};
-use pd_domain::command::{Actor, CommandResult, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandResult, Operation};
+use pd_domain::decide::outage::all_clear_contact;
 use pd_domain::id::UserId;
 use pd_domain::incident::NotifyOutcome;
-use pd_domain::outage::{OutagePage, OutagePageReport, all_clear_contact};
-use pd_domain::schedule::Span;
+use pd_domain::incident::outage_page::{OutagePage, OutagePageReport};
+use pd_domain::span::Span;
+use pd_domain::system::activity::{Activity, Lapse, LapseKind};
 use pd_store::journal::{Error, FailureKind};
 use uuid::Uuid;
 

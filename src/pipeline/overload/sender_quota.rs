@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use pd_domain::service::RoutingKey;
+use pd_domain::event::routing_key::RoutingKey;
 
 use super::Bound;
 

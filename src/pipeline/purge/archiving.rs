@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join_all};
 use pd_base::time::Timestamp;
+use pd_domain::access::actor::Agent;
+use pd_domain::decide::input::Input;
 use pd_domain::id::{IncidentNumber, UserId};
-use pd_domain::incident::{Agent, ClosedIncident, Incident, LogEntry};
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::State;
+use pd_domain::incident::{ClosedIncident, Incident, LogEntry};
+use pd_domain::state::State;
 use pd_senders::events_v2::EventSizeLimit;
 use tokio::sync::mpsc::error::TrySendError;
 

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::event::EventAddress;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_store::journal::{DoorJournal, JournalName, JournalStore, Seq};
 use tokio::sync::OnceCell;
 use uuid::Uuid;

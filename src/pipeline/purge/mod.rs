@@ -16,8 +16,8 @@ mod truncation;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::State;
+use pd_domain::decide::input::Input;
+use pd_domain::state::State;
 use pd_store::archive::Archive;
 use pd_store::journal::JournalName;
 use tokio::sync::mpsc;

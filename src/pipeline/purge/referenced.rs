@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_domain::event::EventAddress;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_store::journal::Seq;
 use uuid::Uuid;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::event::Severity;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);

@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
 use pd_domain::event::Severity;
 use pd_domain::id::UserId;
+use pd_domain::user::channel::Channel;
 
 use super::outlook::{Condition, Outlook};
 use super::peer_check::PeerCheck;

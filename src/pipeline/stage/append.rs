@@ -108,7 +108,7 @@ impl<S: Stage> Loop<S> {
         let tried = self.append_and_read(at, entry).await?;
         if matches!(tried.0, Ok(AppendResult::Appended)) {
             // The entry is the last one, so all earlier entries are known.
-            (self.verified_at, self.known_until) = (began, began);
+            (self.following.verified_at, self.following.known_until) = (began, began);
         }
         Ok(tried)
     }
@@ -155,13 +155,14 @@ impl<S: Stage> Loop<S> {
         self.pending_cursors = PendingCursors::default();
         self.finish_local_inputs(own);
         self.poison.forget_consumed(&self.replica.cursors);
-        self.limit = grown(self.limit, inputs + own, entry.body.len()).min(self.settings.batch_max);
+        self.batching.inputs_max =
+            grown(self.batching.inputs_max, inputs + own, entry.body.len()).min(self.settings.batch_max);
         let now = self.env.clock.monotonic();
-        (self.appended_at, self.followed_at) = (Some(now), now);
+        (self.appended_at, self.following.followed_at) = (Some(now), now);
         self.publish_replica();
-        self.synced_at.send_replace(self.known_until);
+        self.publishers.synced_at.send_replace(self.following.known_until);
         let followed_at = (!self.ownership.is_alone()).then_some(entry.at);
-        self.status.send_modify(|status| {
+        self.publishers.status.send_modify(|status| {
             status.followed_at = followed_at;
             status.appended_at = Some(entry.at);
             status.appends += 1;
@@ -181,7 +182,7 @@ impl<S: Stage> Loop<S> {
     }
 
     pub(super) fn publish_replica(&self) {
-        self.publish.send_replace(Arc::new(self.replica.clone()));
-        self.publish_state.send_replace(Arc::clone(&self.replica.state));
+        self.publishers.replica.send_replace(Arc::new(self.replica.clone()));
+        self.publishers.state.send_replace(Arc::clone(&self.replica.state));
     }
 }

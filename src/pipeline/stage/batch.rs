@@ -7,17 +7,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
-use pd_domain::budget::Budget;
+use pd_domain::system::budget::Budget;
 use pd_store::journal::Entry;
 
 use super::crash_marker::last_positions;
-use super::overtaking::PAUSE_AFTER_FAILURE;
+use super::overtaking::{BatchThrottle, PAUSE_AFTER_FAILURE};
 use super::pending_cursors::PendingCursors;
 use super::poison_tracker::panic_text;
 use super::run::BatchInputs;
 use super::size::grown_budget;
 use super::source::Batch;
-use super::{Body, Error, FORMAT, Lanes, Loop, Stage, WorkKind};
+use super::{Body, Error, FORMAT, Lanes, Loop, Settings, Stage, WorkKind};
 
 /// Pause before due timers that led to no fact are decided again.
 const FRUITLESS_PAUSE: Duration = Duration::from_millis(50);
@@ -34,19 +34,49 @@ pub(super) enum BatchResult {
     Shutdown,
 }
 
+/// How the next batch is formed. The limits shrink after a batch fails, to find the input that caused it.
+pub(super) struct Batching {
+    /// Maximum number of inputs in the next entry; shrinks when a batch cannot be decided or is too large.
+    pub(super) inputs_max: usize,
+    /// [`Budget::facts`](pd_domain::system::budget::Budget::facts) for the next decision; shrinks like `inputs_max`.
+    pub(super) facts_max: usize,
+    pub(super) inputs: BatchInputs,
+    /// The rules fail without any input: there is nothing to quarantine, only to wait.
+    pub(super) stuck: bool,
+    /// No input overtakes the backlog before this monotonic time.
+    pub(super) in_order_until: Duration,
+    pub(super) throttle: BatchThrottle,
+    /// Timers that led to no fact are not decided again before this.
+    pub(super) timers_not_before: Option<Duration>,
+}
+
+impl Batching {
+    pub(super) fn new(settings: &Settings, in_order_until: Duration) -> Self {
+        Self {
+            inputs_max: settings.batch_max.min(1024),
+            facts_max: settings.budget.facts,
+            inputs: BatchInputs::All,
+            stuck: false,
+            in_order_until,
+            throttle: BatchThrottle::default(),
+            timers_not_before: None,
+        }
+    }
+}
+
 impl<S: Stage> Loop<S> {
     /// Decides one batch and appends the result.
     pub(super) async fn process_batch(&mut self) -> Result<BatchResult, Error> {
         let limit = self.limit_now();
         let consumes = self.ownership.owns(WorkKind::Consuming);
         if self.local_inputs.is_empty() {
-            self.batch_inputs = BatchInputs::All;
+            self.batching.inputs = BatchInputs::All;
         }
-        let reads_sources = consumes && self.batch_inputs != BatchInputs::LocalOnly;
+        let reads_sources = consumes && self.batching.inputs != BatchInputs::LocalOnly;
         let mut batch = self.take_batch(if reads_sources { limit } else { 0 });
         let now = self.env.clock.now();
         let due = self.next_due().is_some_and(|at| at <= now)
-            && self.not_before.is_none_or(|at| at <= self.env.clock.monotonic());
+            && self.batching.timers_not_before.is_none_or(|at| at <= self.env.clock.monotonic());
         if batch.inputs.is_empty() && batch.cursors.is_empty() && self.local_inputs.is_empty() && !due {
             self.note_stuck(None);
             return Ok(BatchResult::Nothing);
@@ -54,14 +84,14 @@ impl<S: Stage> Loop<S> {
         self.poison.replace_quarantined(&self.stage, &mut batch);
         // Only an entry without other work shows whether there was work that nobody did. The rest is merely delayed.
         let on_trial = !batch.inputs.is_empty() && self.ownership.is_unproven(WorkKind::Consuming);
-        let own = if on_trial || self.batch_inputs == BatchInputs::JournalsFirst {
+        let own = if on_trial || self.batching.inputs == BatchInputs::JournalsFirst {
             0
         } else {
             self.local_inputs.len().min(limit)
         };
         batch.inputs.extend(self.local_inputs[..own].iter().cloned());
         if batch.inputs.is_empty() {
-            self.budget_facts = self.budget_facts.max(1);
+            self.batching.facts_max = self.batching.facts_max.max(1);
         }
         if !on_trial {
             let lanes =
@@ -75,7 +105,7 @@ impl<S: Stage> Loop<S> {
                 return Ok(BatchResult::Progress);
             }
         };
-        self.not_before =
+        self.batching.timers_not_before =
             facts.is_empty().then(|| self.env.clock.monotonic() + FRUITLESS_PAUSE).filter(|_| due);
         let mut pending_cursors = self.pending_cursors.clone();
         pending_cursors.record(&batch.cursors);
@@ -122,12 +152,12 @@ impl<S: Stage> Loop<S> {
     fn take_batch(&mut self, limit: usize) -> Batch<S::Input> {
         let now = self.env.clock.monotonic();
         let may_overtake = S::allows_overtaking(&self.replica.state)
-            && now >= self.in_order_until
-            && self.sources.has_more_than(self.batch_throttle.limit(limit, now));
+            && now >= self.batching.in_order_until
+            && self.sources.has_more_than(self.batching.throttle.limit(limit, now));
         // A single input stays alone, so that splitting a batch that fails comes to an end.
         let mut batch = self.sources.take_overtaking(if may_overtake { limit / 2 } else { 0 });
-        self.batch_throttle.observe(batch.overtaking_candidates, now);
-        self.sources.take_in_order(&mut batch, self.batch_throttle.limit(limit, now));
+        self.batching.throttle.observe(batch.overtaking_candidates, now);
+        self.sources.take_in_order(&mut batch, self.batching.throttle.limit(limit, now));
         batch
     }
 
@@ -146,38 +176,38 @@ impl<S: Stage> Loop<S> {
         self.crash_marker.begin(&last_positions(batch.positions_in_order()), alone);
         self.settings.watchdog.begin(self.env.clock.monotonic());
         let state = &self.replica.state;
-        let budget = Budget { facts: self.budget_facts, ..self.settings.budget };
+        let budget = Budget { facts: self.batching.facts_max, ..self.settings.budget };
         let decided = catch_unwind(AssertUnwindSafe(|| S::decide(state, &batch.inputs, now, budget)));
         self.settings.watchdog.end();
         self.crash_marker.end();
         decided.map_err(|panic| {
             let reason: Arc<str> = Arc::from(format!("processing panicked: {}", panic_text(&*panic)));
             tracing::error!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "cannot process a batch");
-            self.in_order_until = self.env.clock.monotonic() + PAUSE_AFTER_FAILURE;
+            self.batching.in_order_until = self.env.clock.monotonic() + PAUSE_AFTER_FAILURE;
             reason
         })
     }
 
     /// The rules succeeded, and their entry of this size fits.
     fn note_decided(&mut self, bytes: usize) {
-        if self.budget_facts > 0 {
+        if self.batching.facts_max > 0 {
             self.note_stuck(None);
         }
-        let grown = grown_budget(self.budget_facts, bytes, self.settings.entry_bytes_max);
-        self.budget_facts = grown.min(self.settings.budget.facts);
+        let grown = grown_budget(self.batching.facts_max, bytes, self.settings.entry_bytes_max);
+        self.batching.facts_max = grown.min(self.settings.budget.facts);
     }
 
     /// Removes decided local inputs; `own` is their number.
     pub(super) fn finish_local_inputs(&mut self, own: usize) {
         self.local_inputs.drain(..own);
-        if self.batch_inputs == BatchInputs::JournalsFirst {
-            self.batch_inputs = BatchInputs::LocalOnly;
+        if self.batching.inputs == BatchInputs::JournalsFirst {
+            self.batching.inputs = BatchInputs::LocalOnly;
         }
     }
 
     /// Maximum number of inputs in the next batch: one while something is suspected.
     fn limit_now(&mut self) -> usize {
         self.poison.forget_consumed(&self.replica.cursors);
-        if self.poison.has_suspects() { 1 } else { self.limit }
+        if self.poison.has_suspects() { 1 } else { self.batching.inputs_max }
     }
 }

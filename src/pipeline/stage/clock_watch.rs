@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use pd_base::clock::Clock;
 use pd_base::time::Timestamp;
-use pd_domain::clock_step::ClockStep;
-use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_domain::notification::limits::CLOCK_SKEW_MAX;
+use pd_domain::system::clock_step::ClockStep;
 
 /// A slower reading was interrupted between the two clocks, which would look like a step.
 const READING_MAX: Duration = Duration::from_millis(100);

@@ -91,7 +91,7 @@ impl<S: Stage> Loop<S> {
     /// can have replaced it.
     pub(super) fn is_verified(&self) -> bool {
         self.ownership.is_alone()
-            || self.env.clock.monotonic().saturating_sub(self.verified_at) < CHECK_VALID_FOR
+            || self.env.clock.monotonic().saturating_sub(self.following.verified_at) < CHECK_VALID_FOR
     }
 
     /// Makes sure that the own journal continues from this replica, unless that was checked recently.
@@ -102,7 +102,7 @@ impl<S: Stage> Loop<S> {
             }
             let asked_at = self.env.clock.monotonic();
             match compare_replica(&*self.store, &self.journal, &self.replica.cursor()).await? {
-                CursorCheck::Matches => self.verified_at = asked_at,
+                CursorCheck::Matches => self.following.verified_at = asked_at,
                 CursorCheck::Truncated { first } if self.is_at_the_end().await => {
                     let found = format!("all entries before {first} were removed, and the journal is empty");
                     return Err(cursor_mismatch(&self.journal, &self.replica.cursor(), found));
@@ -139,7 +139,7 @@ impl<S: Stage> Loop<S> {
         let NewEntries::Entries(entries) = &news else { return Ok(news) };
         if entries.is_empty() {
             if let Some(Ok(CursorCheck::Matches)) = early_check {
-                self.verified_at = asked_at;
+                self.following.verified_at = asked_at;
             }
             return Ok(news);
         }
@@ -154,7 +154,7 @@ impl<S: Stage> Loop<S> {
                 CursorCheck::Differs(found) => return Err(cursor_mismatch(journal, &cursor, found)),
             }
         }
-        self.verified_at = asked_at;
+        self.following.verified_at = asked_at;
         Ok(news)
     }
 }

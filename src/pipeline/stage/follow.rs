@@ -1,9 +1,11 @@
 //! Follows what other processes append, and decides which work this process takes over.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pd_base::latency_window::LatencyWindow;
 use pd_base::time::Timestamp;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 use pd_store::journal::Entry;
 use uuid::Uuid;
 
@@ -19,11 +21,52 @@ const READER_INTERVAL: Duration = Duration::from_millis(5);
 /// An append takes about as long as this many reads: it is a conditional write, and may need a check first.
 const READS_PER_APPEND: u32 = 4;
 
+/// What this process knows about the work of other processes. All times are monotonic.
+pub(super) struct Following {
+    /// Durations of the latest reads of the own journal.
+    pub(super) read_latency: LatencyWindow<16>,
+    /// When the journal was last checked against this replica.
+    pub(super) verified_at: Duration,
+    /// When the own journal was last read for entries of others.
+    pub(super) followed_at: Duration,
+    /// The same for the last successful read: everything appended before then is known.
+    pub(super) known_until: Duration,
+    /// Whether the last failure was a read.
+    pub(super) read_failed: bool,
+    /// Whether the last read of the own journal failed.
+    pub(super) follow_failed: bool,
+    /// When this process last checked for work that others should do.
+    pub(super) sources_checked_at: Option<Duration>,
+    /// When the latest two successful checks began. Work that the latest one found has arrived since the earlier one.
+    pub(super) successful_checks: [Duration; 2],
+    /// When the oldest input was accepted, if the latest check found another process behind on it.
+    pub(super) remote_backlog_since: Option<Timestamp>,
+    /// The dead peers that this stage has reacted to.
+    pub(super) known_dead_peers: BTreeSet<Uuid>,
+}
+
+impl Following {
+    pub(super) fn new(now: Duration) -> Self {
+        Self {
+            read_latency: LatencyWindow::default(),
+            verified_at: Duration::ZERO,
+            followed_at: Duration::ZERO,
+            known_until: Duration::ZERO,
+            read_failed: false,
+            follow_failed: false,
+            sources_checked_at: None,
+            successful_checks: [now; 2],
+            remote_backlog_since: None,
+            known_dead_peers: BTreeSet::new(),
+        }
+    }
+}
+
 impl<S: Stage> Loop<S> {
     /// Applies what others have appended, once per poll interval, whatever the load.
     pub(super) async fn follow(&mut self, rung: WakeReasons) -> Result<(), Error> {
         let Sharing::Shared(many) = &self.settings.sharing else { return Ok(()) };
-        let since = self.env.clock.monotonic().saturating_sub(self.followed_at);
+        let since = self.env.clock.monotonic().saturating_sub(self.following.followed_at);
         let has_reader = rung.has(WakeReason::Reader);
         if since < many.poll && (!has_reader || self.is_about_to_append()) {
             return Ok(());
@@ -47,28 +90,30 @@ impl<S: Stage> Loop<S> {
 
     async fn catch_up_with(&mut self, verify: Verify) -> Result<bool, Error> {
         let asked_at = self.env.clock.now();
-        self.followed_at = self.env.clock.monotonic();
+        self.following.followed_at = self.env.clock.monotonic();
         let next = self.replica.next;
         let mut moved = false;
         let news = self.read_verified(verify).await;
-        self.read_latency.note(self.env.clock.monotonic().saturating_sub(self.followed_at));
+        self.following
+            .read_latency
+            .note(self.env.clock.monotonic().saturating_sub(self.following.followed_at));
         let is_complete = news.as_ref().is_ok_and(NewEntries::is_complete);
-        self.follow_failed = news.is_err();
+        self.following.follow_failed = news.is_err();
         if news.is_ok() {
-            self.known_until = self.followed_at;
+            self.following.known_until = self.following.followed_at;
         }
         match news {
             Ok(NewEntries::Entries(entries)) => {
                 for entry in &entries {
-                    moved |= self.apply(entry, self.followed_at)?;
+                    moved |= self.apply(entry, self.following.followed_at)?;
                 }
                 if entries.is_empty() && !self.ownership.is_alone() {
-                    self.status.send_modify(|status| status.followed_at = Some(asked_at));
+                    self.publishers.status.send_modify(|status| status.followed_at = Some(asked_at));
                 }
             }
             Ok(NewEntries::Snapshot(replica)) => {
                 self.replica = *replica;
-                self.verified_at = self.followed_at;
+                self.following.verified_at = self.following.followed_at;
                 self.ownership.slept(self.env.clock.monotonic());
                 moved = true;
             }
@@ -81,7 +126,7 @@ impl<S: Stage> Loop<S> {
             self.publish_replica();
         }
         if is_complete {
-            self.synced_at.send_replace(self.known_until);
+            self.publishers.synced_at.send_replace(self.following.known_until);
         }
         Ok(next != self.replica.next)
     }
@@ -114,7 +159,7 @@ impl<S: Stage> Loop<S> {
 
     /// A standby server may not have appended anything since the store became slow, but it reads all the time.
     fn estimate_append_time(&self) -> Duration {
-        self.read_latency.percentile(50) * READS_PER_APPEND
+        self.following.read_latency.percentile(50) * READS_PER_APPEND
     }
 
     /// Records which work a local entry did; `state` is the state after it.
@@ -136,7 +181,7 @@ impl<S: Stage> Loop<S> {
                 self.log_takeover(duty, from);
                 let waited = now.saturating_sub(self.ownership.stalled_since(duty).unwrap_or(now));
                 let end = self.env.clock.now();
-                self.status.send_modify(|status| {
+                self.publishers.status.send_modify(|status| {
                     status.last_failover = Some(Span { start: end.minus(waited), end })
                 });
             }
@@ -185,22 +230,26 @@ impl<S: Stage> Loop<S> {
     pub(super) async fn read_sources(&mut self) -> Result<(), Error> {
         let world = self.env.clone();
         let read = if self.ownership.owns(WorkKind::Consuming) {
-            self.remote_backlog_since = None;
+            self.following.remote_backlog_since = None;
             self.sources.refill(&self.stage, |log| world.store(log)).await
         } else {
             let Sharing::Shared(many) = &self.settings.sharing else { return Ok(()) };
             let now = world.clock.monotonic();
-            if self.sources_checked_at.is_some_and(|at| now.saturating_sub(at) < many.check_interval) {
+            if self
+                .following
+                .sources_checked_at
+                .is_some_and(|at| now.saturating_sub(at) < many.check_interval)
+            {
                 return Ok(());
             }
-            self.sources_checked_at = Some(now);
+            self.following.sources_checked_at = Some(now);
             let checked = self.sources.check_for_work(&self.stage, |log| world.store(log)).await;
             if matches!(checked, Ok(None)) {
-                self.successful_checks = [self.successful_checks[1], now];
+                self.following.successful_checks = [self.following.successful_checks[1], now];
                 // Each entry of the active process discards what this check read, so the status needs its own copy.
                 let is_late =
                     |accepted_at: &Timestamp| world.clock.now().since(*accepted_at) >= many.check_interval;
-                self.remote_backlog_since = self.sources.oldest().filter(is_late);
+                self.following.remote_backlog_since = self.sources.oldest().filter(is_late);
             }
             checked
         };
@@ -236,13 +285,13 @@ impl<S: Stage> Loop<S> {
     pub(super) fn handle_dead_peers(&mut self) {
         let Sharing::Shared(many) = &self.settings.sharing else { return };
         let dead_peers = many.dead_peers.all();
-        if !dead_peers.is_subset(&self.known_dead_peers) {
+        if !dead_peers.is_subset(&self.following.known_dead_peers) {
             // Its work in this stage has stalled as well, so look for it now.
-            self.sources_checked_at = None;
+            self.following.sources_checked_at = None;
             let has_failed = |process| dead_peers.contains(&process);
             self.local_inputs.extend(self.stage.processes_failed(&self.replica.state, &has_failed));
         }
-        self.known_dead_peers = dead_peers;
+        self.following.known_dead_peers = dead_peers;
     }
 
     /// Decides which work this process takes over.
@@ -267,7 +316,7 @@ impl<S: Stage> Loop<S> {
         let silent = many.dead_peers.all();
         let moment = TakeoverInput {
             // What others did since then is unknown, and with slow reads that is long ago.
-            now: self.known_until,
+            now: self.following.known_until,
             stall_timeout: many.stall_timeout.max((p99 * many.stall_p99_factor).min(many.stall_timeout_max)),
             clock_is_off: *many.clock_is_off.borrow(),
             dead_peers: &silent,
@@ -283,9 +332,9 @@ impl<S: Stage> Loop<S> {
         let (now, monotonic) = (self.env.clock.now(), self.env.clock.monotonic());
         // An input's age is by another process's clock, so trust it only as far back as the previous check.
         let age = self.sources.oldest().map_or(Duration::ZERO, |accepted_at| now.since(accepted_at));
-        let since_previous_check = monotonic.saturating_sub(self.successful_checks[0]);
+        let since_previous_check = monotonic.saturating_sub(self.following.successful_checks[0]);
         // Takeovers are decided as of `known_until`, which a slow check leaves behind.
-        let lag = monotonic.saturating_sub(self.known_until);
+        let lag = monotonic.saturating_sub(self.following.known_until);
         age.min(since_previous_check).saturating_sub(lag)
     }
 
@@ -295,7 +344,7 @@ impl<S: Stage> Loop<S> {
             return;
         }
         let now = self.env.clock.monotonic();
-        let more = self.sources.waiting() > 0 || self.read_failed;
+        let more = self.sources.waiting() > 0 || self.following.read_failed;
         for duty in self.ownership.owned() {
             if self.ownership.is_unproven(duty) && !(duty == WorkKind::Consuming && more) {
                 self.ownership.release(duty, now);

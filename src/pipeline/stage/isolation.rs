@@ -22,14 +22,16 @@ impl<S: Stage> Loop<S> {
             self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
         }
         match (batch.positions.len(), own) {
-            (0, 0) if self.budget_facts > 1 => self.budget_facts = self.budget_facts.div_ceil(BUDGET_DIVISOR),
+            (0, 0) if self.batching.facts_max > 1 => {
+                self.batching.facts_max = self.batching.facts_max.div_ceil(BUDGET_DIVISOR)
+            }
             (0, 0) => self.wait_as_stuck(reason),
-            (1, 0) | (0, 1) if self.budget_facts > 0 => self.budget_facts /= BUDGET_DIVISOR,
+            (1, 0) | (0, 1) if self.batching.facts_max > 0 => self.batching.facts_max /= BUDGET_DIVISOR,
             (1, 0) | (0, 1) => self.quarantine(&batch, own, reason),
-            (1.., 1..) => self.batch_inputs = BatchInputs::JournalsFirst,
+            (1.., 1..) => self.batching.inputs = BatchInputs::JournalsFirst,
             (size, 0) | (0, size) => {
-                self.limit = ((size - batch.overtaking) / 2).max(1);
-                self.budget_facts = self.budget_facts.div_ceil(2);
+                self.batching.inputs_max = ((size - batch.overtaking) / 2).max(1);
+                self.batching.facts_max = self.batching.facts_max.div_ceil(2);
             }
         }
         if self.poison.has_suspects() {
@@ -45,12 +47,12 @@ impl<S: Stage> Loop<S> {
     fn wait_as_stuck(&mut self, reason: &Arc<str>) {
         tracing::error!(stage = %self.journal, %reason, "processing failed on an empty batch; retrying");
         self.note_stuck(Some(reason.to_string()));
-        self.stuck = true;
+        self.batching.stuck = true;
     }
 
     /// A local input is in no journal, so it is dropped instead.
     fn quarantine(&mut self, batch: &Batch<S::Input>, own: usize, reason: &Arc<str>) {
-        self.status.send_modify(|status| status.poisoned += 1);
+        self.publishers.status.send_modify(|status| status.poisoned += 1);
         if let Some(place) = batch.positions.first() {
             self.poison.quarantine(place, reason);
         } else {

@@ -24,7 +24,7 @@ impl<S: Stage> Loop<S> {
         mark: Box<dyn CrashMarker>,
     ) -> (Self, Handle<S>) {
         let (mut this, handle) = Self::with_replica(stage, world, settings, bell, mark, Replica::default());
-        this.status.send_modify(|status| status.loading = true);
+        this.publishers.status.send_modify(|status| status.loading = true);
         this.loading = true;
         (this, handle)
     }
@@ -36,7 +36,7 @@ impl<S: Stage> Loop<S> {
 
     /// Publishes a part of the state in place of the empty one, until all of it is loaded.
     pub fn publish_part(&self, part: S::State) {
-        self.publish_state.send_replace(Arc::new(part));
+        self.publishers.state.send_replace(Arc::new(part));
     }
 
     /// Continues from this replica, so that the stage need not load its state when it runs.
@@ -44,7 +44,7 @@ impl<S: Stage> Loop<S> {
         self.replica = replica;
         self.loading = false;
         self.publish_replica();
-        self.status.send_modify(|status| {
+        self.publishers.status.send_modify(|status| {
             (status.loading, status.blocked, status.next) = (false, None, self.replica.next);
         });
     }
@@ -82,7 +82,7 @@ impl<S: Stage> Loop<S> {
         loop {
             let reason = (self.start_blocker)(&state);
             let is_blocked = reason.is_some();
-            self.status.send_modify(|status| status.start_blocker = reason);
+            self.publishers.status.send_modify(|status| status.start_blocker = reason);
             if !is_blocked {
                 return true;
             }
@@ -94,7 +94,7 @@ impl<S: Stage> Loop<S> {
 
     fn note_loading_failure(&self, error: &journal::Error) {
         let text = format!("cannot load the state yet: {error}");
-        self.status.send_if_modified(|status| {
+        self.publishers.status.send_if_modified(|status| {
             let new = status.blocked.as_deref() != Some(&text);
             if new {
                 tracing::warn!(stage = %self.journal, error = text, "cannot load the state; retrying");

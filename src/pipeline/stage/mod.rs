@@ -21,6 +21,7 @@ mod parallel;
 mod pending_cursors;
 mod poison_tracker;
 mod process_env;
+mod publishers;
 mod read_barrier;
 mod replica;
 mod replica_history;
@@ -35,6 +36,10 @@ mod watchdog;
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+use pd_domain::system::budget::Budget;
+use pd_domain::system::clock_step::ClockStep;
+use pd_store::journal::{Entry, JournalName, Seq};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
@@ -53,11 +58,6 @@ pub use sharing::{Lane, Lanes, PeerSettings, Sharing};
 pub use status::Status;
 pub use wakeup::{WakeReason, Wakeup};
 pub use watchdog::{DECIDE_MAX, Watchdog};
-
-use pd_base::time::Timestamp;
-use pd_domain::budget::Budget;
-use pd_domain::clock_step::ClockStep;
-use pd_store::journal::{Entry, JournalName, Seq};
 
 /// An input as it was read from a source.
 #[derive(Clone, Debug)]

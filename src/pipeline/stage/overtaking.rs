@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::service::RoutingKey;
+use pd_domain::event::routing_key::RoutingKey;
 
 /// A routing key with more waiting events than this is part of the flood.
 const QUIET_EVENTS_MAX: usize = 32;

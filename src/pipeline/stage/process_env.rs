@@ -6,7 +6,7 @@ use std::time::Duration;
 use pd_base::backoff::Backoff;
 use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
-use pd_domain::budget::Budget;
+use pd_domain::system::budget::Budget;
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName, JournalStore, Seq, StoreRole};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;

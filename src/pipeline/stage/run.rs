@@ -1,27 +1,27 @@
 //! The loop itself: follow, gather, decide, append, publish.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::latency_window::LatencyWindow;
 use pd_base::time::Timestamp;
 use pd_store::journal::{JournalName, JournalStore};
-use tokio::sync::{mpsc, watch};
-use uuid::Uuid;
+use tokio::sync::mpsc;
 
-use super::batch::BatchResult;
+use super::batch::{BatchResult, Batching};
 use super::clock_watch::ClockWatch;
+use super::follow::Following;
 use super::load::StartBlocker;
-use super::overtaking::{BatchThrottle, PAUSE_AFTER_FAILURE};
+use super::overtaking::PAUSE_AFTER_FAILURE;
 use super::ownership::Ownership;
 use super::pending_cursors::PendingCursors;
 use super::poison_tracker::PoisonTracker;
+use super::publishers::Publishers;
 use super::source::Sources;
 use super::wakeup::WakeReasons;
 use super::{
-    CrashMarker, Error, Handle, ProcessEnv, Replica, ReplicaHistory, Settings, Sharing, Stage, Status,
-    WakeReason, Wakeup, WorkKind,
+    CrashMarker, Error, Handle, ProcessEnv, Replica, ReplicaHistory, Settings, Sharing, Stage, WakeReason,
+    Wakeup, WorkKind,
 };
 
 /// Maximum number of waiting local inputs.
@@ -29,6 +29,8 @@ const LOCAL_MAX: usize = 16 * 1024;
 /// A store that fails for this long has an outage. A single failed request must not delay a page.
 pub(super) const CUT_OFF_AFTER: Duration = Duration::from_secs(1);
 
+/// Runs one stage. Each step of the loop has its own file: `load`, `follow`, `batch`, `append`, `isolation`, `cursor_check`
+/// and `note`.
 pub struct Loop<S: Stage> {
     pub(super) stage: S,
     pub(super) env: ProcessEnv,
@@ -42,58 +44,24 @@ pub struct Loop<S: Stage> {
     local_receiver: mpsc::Receiver<S::Input>,
     /// Local inputs that were taken and are not durable yet.
     pub(super) local_inputs: Vec<S::Input>,
-    /// Maximum number of inputs in the next entry; shrinks when a batch cannot be decided or is too large.
-    pub(super) limit: usize,
-    /// [`Budget::facts`](pd_domain::budget::Budget::facts) for the next decision; shrinks like `limit`.
-    pub(super) budget_facts: usize,
-    pub(super) batch_inputs: BatchInputs,
-    /// The rules fail without any input: there is nothing to quarantine, only to wait.
-    pub(super) stuck: bool,
     pub(super) poison: PoisonTracker,
-    /// No input overtakes the backlog before this monotonic time.
-    pub(super) in_order_until: Duration,
-    pub(super) batch_throttle: BatchThrottle,
     pub(super) pending_cursors: PendingCursors,
-    /// Timers that led to no fact are not decided again before this.
-    pub(super) not_before: Option<Duration>,
     /// When the last entry was appended; `None` after the pause that follows it.
     pub(super) appended_at: Option<Duration>,
     /// The state is still to be loaded.
     pub(super) loading: bool,
     pub(super) start_blocker: StartBlocker<S::State>,
     pub(super) ownership: Ownership,
-    /// The dead peers that this stage has reacted to.
-    pub(super) known_dead_peers: BTreeSet<Uuid>,
     /// Durations of the latest appends.
     pub(super) latency: LatencyWindow<128>,
-    /// Durations of the latest reads of the own journal.
-    pub(super) read_latency: LatencyWindow<16>,
-    /// When the journal was last checked against this replica.
-    pub(super) verified_at: Duration,
-    /// When the own journal was last read for entries of others.
-    pub(super) followed_at: Duration,
-    /// The same for the last successful read: everything appended before then is known.
-    pub(super) known_until: Duration,
-    /// When this process last checked for work that others should do.
-    pub(super) sources_checked_at: Option<Duration>,
-    /// When the latest two successful checks began. Work that the latest one found has arrived since the earlier one.
-    pub(super) successful_checks: [Duration; 2],
-    /// When the oldest input was accepted, if the latest check found another process behind on it.
-    pub(super) remote_backlog_since: Option<Timestamp>,
     clock_watch: ClockWatch,
     polled_at: Duration,
     checked_at: Duration,
-    /// Whether the last failure was a read.
-    pub(super) read_failed: bool,
-    /// Whether the last read of the own journal failed.
-    pub(super) follow_failed: bool,
     pub(super) history: ReplicaHistory<S>,
-    history_sender: watch::Sender<Arc<ReplicaHistory<S>>>,
     halted: mpsc::Receiver<Error>,
-    pub(super) publish: watch::Sender<Arc<Replica<S>>>,
-    pub(super) publish_state: watch::Sender<Arc<S::State>>,
-    pub(super) status: watch::Sender<Status>,
-    pub(super) synced_at: watch::Sender<Duration>,
+    pub(super) batching: Batching,
+    pub(super) following: Following,
+    pub(super) publishers: Publishers<S>,
 }
 
 /// Which inputs are decided together: those of journals and local ones, until a batch of both fails.
@@ -110,99 +78,72 @@ impl<S: Stage> Loop<S> {
     /// Loads the stage's state from its journal.
     pub async fn load(
         stage: S,
-        world: ProcessEnv,
+        env: ProcessEnv,
         settings: Settings,
-        bell: Wakeup,
-        mark: Box<dyn CrashMarker>,
+        wakeup: Wakeup,
+        crash_marker: Box<dyn CrashMarker>,
     ) -> Result<(Self, Handle<S>), Error> {
         let log = stage.journal();
-        let replica = Replica::load(&*world.store(&log), &log).await?;
-        Ok(Self::with_replica(stage, world, settings, bell, mark, replica))
+        let replica = Replica::load(&*env.store(&log), &log).await?;
+        Ok(Self::with_replica(stage, env, settings, wakeup, crash_marker, replica))
     }
 
     /// Uses a state that was loaded already.
     pub fn with_replica(
         stage: S,
-        world: ProcessEnv,
+        env: ProcessEnv,
         settings: Settings,
-        bell: Wakeup,
-        mark: Box<dyn CrashMarker>,
+        wakeup: Wakeup,
+        crash_marker: Box<dyn CrashMarker>,
         replica: Replica<S>,
     ) -> (Self, Handle<S>) {
-        let log = stage.journal();
-        let journal = world.store(&log);
-        let (publish, replica_seen) = watch::channel(Arc::new(replica.clone()));
-        let (publish_state, state) = watch::channel(Arc::clone(&replica.state));
-        let (status, status_seen) = watch::channel(Status { next: replica.next, ..Status::default() });
-        let (local_sender, local) = mpsc::channel(LOCAL_MAX);
-        let suspicion = PoisonTracker::new(mark.suspects());
-        let in_order_until = if suspicion.has_suspects() {
-            world.clock.monotonic() + PAUSE_AFTER_FAILURE
-        } else {
-            Duration::ZERO
-        };
-        let (publish_landmarks, landmarks) = watch::channel(Arc::default());
+        let journal = stage.journal();
+        let now = env.clock.monotonic();
+        let poison = PoisonTracker::new(crash_marker.suspects());
+        let in_order_until = if poison.has_suspects() { now + PAUSE_AFTER_FAILURE } else { Duration::ZERO };
+        let publishers = Publishers::new(&replica);
+        let (local, local_receiver) = mpsc::channel(LOCAL_MAX);
         let (halt, halted) = mpsc::channel(1);
-        let synced_at = watch::Sender::new(Duration::ZERO);
         let handle = Handle {
-            synced_at: synced_at.subscribe(),
-            replica: replica_seen,
-            state,
-            status: status_seen,
-            local: local_sender,
-            history: landmarks,
+            synced_at: publishers.synced_at.subscribe(),
+            replica: publishers.replica.subscribe(),
+            state: publishers.state.subscribe(),
+            status: publishers.status.subscribe(),
+            history: publishers.history.subscribe(),
+            local,
             halt,
         };
-        let standing = match &settings.sharing {
+        let ownership = match &settings.sharing {
             Sharing::Exclusive => Ownership::alone(),
             Sharing::Shared(_) => Ownership::among_many(),
         };
         let this = Self {
-            limit: settings.batch_max.min(1024),
-            budget_facts: settings.budget.facts,
-            in_order_until,
-            batch_throttle: BatchThrottle::default(),
-            checked_at: world.clock.monotonic(),
+            store: env.store(&journal),
+            batching: Batching::new(&settings, in_order_until),
+            following: Following::new(now),
+            publishers,
+            stage,
+            env,
+            settings,
+            wakeup,
+            crash_marker,
+            journal,
+            replica,
+            sources: Sources::new(),
+            local_receiver,
+            local_inputs: Vec::new(),
+            poison,
+            pending_cursors: PendingCursors::default(),
             appended_at: None,
             loading: false,
             start_blocker: Box::new(|_| None),
-            ownership: standing,
-            known_dead_peers: BTreeSet::new(),
+            ownership,
             latency: LatencyWindow::default(),
-            read_latency: LatencyWindow::default(),
-            verified_at: Duration::ZERO,
-            followed_at: Duration::ZERO,
-            known_until: Duration::ZERO,
-            sources_checked_at: None,
-            successful_checks: [world.clock.monotonic(); 2],
-            remote_backlog_since: None,
             clock_watch: ClockWatch::default(),
-            polled_at: world.clock.monotonic(),
-            read_failed: false,
-            follow_failed: false,
-            stage,
-            env: world,
-            settings,
-            wakeup: bell,
-            crash_marker: mark,
-            journal: log,
-            store: journal,
-            replica,
-            sources: Sources::new(),
-            local_receiver: local,
-            local_inputs: Vec::new(),
-            batch_inputs: BatchInputs::All,
-            stuck: false,
-            poison: suspicion,
-            pending_cursors: PendingCursors::default(),
-            not_before: None,
+            polled_at: now,
+            checked_at: now,
             history: ReplicaHistory::default(),
-            history_sender: publish_landmarks,
             halted,
-            publish,
-            publish_state,
-            status,
-            synced_at,
         };
         (this, handle)
     }
@@ -220,7 +161,7 @@ impl<S: Stage> Loop<S> {
         let ended = self.run_inner().await;
         if let Err(error) = &ended {
             tracing::error!(stage = %self.journal, %error, "processing stage stopped");
-            self.status.send_modify(|status| {
+            self.publishers.status.send_modify(|status| {
                 status.blocked = Some(error.to_string());
                 status.stopped = true;
             });
@@ -239,12 +180,12 @@ impl<S: Stage> Loop<S> {
         }
         loop {
             self.pause_after_append().await;
-            let Some(rung) = self.wait().await else { return Ok(()) };
+            let Some(wake_reasons) = self.wait().await else { return Ok(()) };
             if let Ok(reason) = self.halted.try_recv() {
                 return Err(reason);
             }
             let was_cut_off = self.is_cut_off();
-            self.follow(rung).await?;
+            self.follow(wake_reasons).await?;
             if was_cut_off && !self.is_cut_off() {
                 self.local_inputs.extend(self.stage.store_recovered());
             }
@@ -253,7 +194,7 @@ impl<S: Stage> Loop<S> {
                 continue;
             }
             self.handle_dead_peers();
-            self.update_sources(rung);
+            self.update_sources(wake_reasons);
             self.read_sources().await?;
             self.take_local_inputs();
             self.decide_takeovers();
@@ -285,14 +226,15 @@ impl<S: Stage> Loop<S> {
     /// Whether the store has been down for a while. A decision made now would be appended when the store returns, ahead of
     /// the news that it was down: it would report every heartbeat that became due as missing.
     fn is_cut_off(&self) -> bool {
-        self.follow_failed && self.env.clock.monotonic() > self.known_until + CUT_OFF_AFTER
+        self.following.follow_failed
+            && self.env.clock.monotonic() > self.following.known_until + CUT_OFF_AFTER
     }
 
     /// Pauses after an entry while little waits, so that the next one is larger.
     async fn pause_after_append(&mut self) {
         let Some(appended_at) = self.appended_at.take() else { return };
         let since = self.env.clock.monotonic().saturating_sub(appended_at);
-        let much = self.sources.waiting() + self.local_inputs.len() >= self.limit;
+        let much = self.sources.waiting() + self.local_inputs.len() >= self.batching.inputs_max;
         if since < self.settings.append_interval && !much {
             self.env.sleep(self.settings.append_interval - since).await;
         }
@@ -303,7 +245,7 @@ impl<S: Stage> Loop<S> {
         if self.env.shutdown.is_cancelled() {
             return None;
         }
-        let stuck = std::mem::take(&mut self.stuck);
+        let stuck = std::mem::take(&mut self.batching.stuck);
         let work = self.ownership.owns(WorkKind::Consuming) && self.sources.has_work();
         if !stuck && (work || !self.local_inputs.is_empty() || !self.local_receiver.is_empty()) {
             return Some(self.wakeup.take());
@@ -326,11 +268,11 @@ impl<S: Stage> Loop<S> {
         let now = self.env.clock.monotonic();
         let poll = match &self.settings.sharing {
             Sharing::Exclusive => self.settings.poll,
-            Sharing::Shared(many) => (self.followed_at + many.poll).saturating_sub(now),
+            Sharing::Shared(many) => (self.following.followed_at + many.poll).saturating_sub(now),
         };
         let Some(due) = self.next_due() else { return poll };
         let until = due.since(self.env.clock.now());
-        let held_back = self.not_before.map_or(Duration::ZERO, |at| at.saturating_sub(now));
+        let held_back = self.batching.timers_not_before.map_or(Duration::ZERO, |at| at.saturating_sub(now));
         // A clock may tick between a sleep's end and its instant; one more millisecond avoids a useless round.
         let until = if until.is_zero() { until } else { until + Duration::from_millis(1) };
         until.max(held_back).min(poll)
@@ -355,10 +297,10 @@ impl<S: Stage> Loop<S> {
         lanes.chain(timers).min()
     }
 
-    fn update_sources(&mut self, rung: WakeReasons) {
+    fn update_sources(&mut self, wake_reasons: WakeReasons) {
         let logs = self.stage.sources(&self.replica.state);
         self.sources.set(&self.stage, &logs, &self.replica.cursors);
-        self.sources.hint(|log| rung.has(WakeReason::for_journal(log)));
+        self.sources.hint(|log| wake_reasons.has(WakeReason::for_journal(log)));
         let now = self.env.clock.monotonic();
         if now.saturating_sub(self.polled_at) >= self.poll_interval() {
             self.polled_at = now;
@@ -374,7 +316,7 @@ impl<S: Stage> Loop<S> {
         if self.local_inputs.is_empty() && self.ownership.owns(WorkKind::Consuming) {
             self.local_inputs.extend(self.drained());
         }
-        while self.local_inputs.len() < self.limit {
+        while self.local_inputs.len() < self.batching.inputs_max {
             let Ok(input) = self.local_receiver.try_recv() else { break };
             self.local_inputs.push(input);
         }
@@ -383,7 +325,7 @@ impl<S: Stage> Loop<S> {
     /// Remembers the replica where others remember theirs, too.
     pub(super) fn record_history(&mut self) {
         if !self.ownership.is_alone() && self.history.record(&self.replica) {
-            self.history_sender.send_replace(Arc::new(self.history.clone()));
+            self.publishers.history.send_replace(Arc::new(self.history.clone()));
         }
     }
 

@@ -1,7 +1,7 @@
 //! A stage's status, for users and metrics.
 
 use pd_base::time::Timestamp;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 use pd_store::journal::Seq;
 
 use super::WorkKind;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{DedupKey, EventAction, EventExcerpt, Severity, ellipsis};
-use pd_domain::service::RoutingKey;
 use pd_wire::event::{Enqueue, Payload, Text};
 use strum::VariantArray as _;
 

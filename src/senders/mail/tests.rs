@@ -198,7 +198,7 @@ fn one_message_id_does_not_make_two_mails_the_same() {
 #[test]
 fn a_quotation_in_html_is_no_part_of_a_reply() {
     let text = html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>");
-    assert_eq!(pd_domain::answer::own_words(&text), "snooze 2h");
+    assert_eq!(pd_domain::notification::answer::own_words(&text), "snooze 2h");
 }
 
 #[test]
@@ -282,6 +282,6 @@ proptest! {
         prop_assert_eq!(&kept, &collect(&raw, 4096));
         prop_assert!(!kept.contains(&b'\r') && (raw.contains(&b'\r') || kept == raw));
         let mail = read(&raw);
-        prop_assert!(!mail.subject.contains(['\r', '\n']) && pd_domain::answer::own_words(&mail.text).len() <= mail.text.len() + 3);
+        prop_assert!(!mail.subject.contains(['\r', '\n']) && pd_domain::notification::answer::own_words(&mail.text).len() <= mail.text.len() + 3);
     }
 }

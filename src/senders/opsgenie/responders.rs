@@ -4,16 +4,16 @@
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
-use pd_domain::directions::Responders;
+use pd_domain::event::directions::Responders;
 use pd_domain::id::{ObjectId, ServiceId};
-use pd_domain::incidents::state::State;
-use pd_domain::incidents::table::Object;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::schedule::Schedule;
-use pd_domain::sealed::Fingerprinter;
+use pd_domain::object::sealed::Fingerprinter;
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::on_call::schedule::Schedule;
 use pd_domain::service::Service;
-use pd_domain::team::Team;
+use pd_domain::state::State;
+use pd_domain::state::tables::InState;
 use pd_domain::user::User;
+use pd_domain::user::team::Team;
 use serde_json::Value;
 
 use crate::json::{first_text, text};
@@ -108,7 +108,7 @@ fn add<T: PartialEq>(all: &mut Vec<T>, more: impl IntoIterator<Item = T>) -> boo
 }
 
 /// All that stand for the same object of Opsgenie as the one with this name, or else for the one with this id.
-fn objects<'s, T: Object>(
+fn objects<'s, T: InState>(
     state: &'s State,
     name: &str,
     id: &str,
@@ -122,7 +122,7 @@ fn objects<'s, T: Object>(
     }
 }
 
-fn named<'s, T: Object>(state: &'s State, name: &str) -> Option<&'s Arc<T>> {
+fn named<'s, T: InState>(state: &'s State, name: &str) -> Option<&'s Arc<T>> {
     let table = T::table(state);
     table.with_name(name).next().or_else(|| table.get(&T::Id::from(name.parse::<ObjectId>().ok()?)))
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::LatestState;
 use pd_pipeline::notify::stage::Notify;

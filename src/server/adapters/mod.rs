@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_api::deps as api;
-use pd_domain::command::{Actor, CommandResult, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandResult, Operation};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::StoredEvent;
 use pd_pipeline::door::RawEvents;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::clock::Offset;
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::drill::Guard;
 use pd_pipeline::drill::plan::InjectedFault;
 use pd_store::shared::Database;

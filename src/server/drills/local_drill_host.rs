@@ -8,7 +8,6 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::within;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
 use pd_domain::command::{
     CommandOutput, EscalationRuleFields, NewContactMethod, NewUser, NotificationRuleFields, Operation,
     PolicyChange, ServiceChange,
@@ -16,8 +15,9 @@ use pd_domain::command::{
 use pd_domain::event::DedupKey;
 use pd_domain::id::{ContactMethodId, IncidentNumber, PolicyId, ServiceId, UserId};
 use pd_domain::incident::{Incident, LogEntryKind, NotifyOutcome};
-use pd_domain::incidents::state::State;
-use pd_domain::policy::{EscalationPolicy, Strategy, Target};
+use pd_domain::on_call::policy::{EscalationPolicy, Strategy, Target};
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 use pd_domain::user::{Occasion, Role, Urgency, User};
 use pd_pipeline::drill::plan::InjectedFault;
 use pd_pipeline::drill::rules::SystemHealth;

@@ -21,7 +21,7 @@ use pd_base::disk;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
 use pd_channels::{Proxy, http_client};
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 use pd_pipeline::self_monitor::outlook::{Certificate, Outlook};
 use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};

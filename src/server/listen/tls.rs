@@ -1,13 +1,12 @@
 //! The server's certificates: read from files at the start, and again on SIGHUP.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use pd_base::time::Timestamp;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 use pd_pipeline::self_monitor::outlook::{Certificate, Outlook};
 use rustls::ServerConfig;
 use rustls::server::ResolvesServerCert;

@@ -4,9 +4,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use pd_domain::access::token::Token;
 use pd_domain::id::FeedId;
-use pd_domain::incidents::state::State;
-use pd_domain::token::Token;
+use pd_domain::state::State;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
 use pd_store::journal::JournalStore;

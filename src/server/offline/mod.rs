@@ -30,6 +30,8 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
+use crate::config::Config;
+
 pub(crate) use backup::checked_backup;
 pub use backup::{backup, backup_atomically};
 pub use buffer::buffered_events;
@@ -46,10 +48,8 @@ pub use restore::restore;
 pub use stream::{Staged, read_stream, write_stream};
 pub use token_request::{ANSWER_TIMEOUT, TokenState, create_token};
 
-use crate::config::Config;
-
 pub use crate::RESTORED;
-pub use pd_domain::token::Token;
+pub use pd_domain::access::token::Token;
 pub use pd_pipeline::keyring::RotationResult;
 
 #[derive(Clone, Debug)]

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::ids::{Ids as _, SystemIds};
 use pd_base::time::Timestamp;
-use pd_domain::incidents::decide;
+use pd_domain::decide;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::stage::Notify;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use pd_base::clock::within;
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::State;
+use pd_domain::decide::input::Input;
+use pd_domain::state::State;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::stage::{Handle, ProcessEnv};
 

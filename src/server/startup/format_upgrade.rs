@@ -11,7 +11,7 @@ use pd_base::disk;
 use pd_base::time::Timestamp;
 use pd_domain::command::Operation;
 use pd_domain::format::{self, NEWEST, PREVIOUS, PREVIOUS_RELEASE};
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_pipeline::ingest::CommandIntake;
 use pd_wire::status::ProcessReport;
 use tokio::sync::watch;

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use pd_base::ids::Ids;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_domain::user::User;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::CommandIntake;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use pd_base::ids::Ids;
 use pd_domain::command::{Operation, ResealedKey};
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_pipeline::ingest::CommandIntake;
 use tokio::sync::watch;
 

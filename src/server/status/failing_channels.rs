@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use pd_domain::channel::Channel;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 
 /// Another server may have taken over the channel, so old failures say nothing about its provider.
 const FAILURES_KEPT_FOR: Duration = Duration::from_mins(15);

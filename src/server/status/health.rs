@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::channel::{Channel, Provider};
+use pd_domain::user::channel::{Channel, Provider};
 use pd_pipeline::stage;
 use pd_wire::status::Health;
 

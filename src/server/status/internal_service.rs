@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use pd_base::ids::Ids;
 use pd_base::kind::EVENTS_V2;
-use pd_domain::command::{Actor, CommandOutput, CommandResult, NewIntegration, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandOutput, CommandResult, NewIntegration, Operation};
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::{ObjectId, ServiceId};
-use pd_domain::incidents::state::State;
-use pd_domain::service::{Integration, RoutingKey, Service};
+use pd_domain::service::{Integration, Service};
+use pd_domain::state::State;
 use pd_pipeline::ingest::{CommandIntake, EventIntake, IncomingEvent, RejectReason};
 use serde_json::{Value, json};
 

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::analysis::report::promise::{FirstPageCounts, intake};
-use pd_domain::heartbeat::Health;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::Span;
+use pd_domain::service::heartbeat::Health;
+use pd_domain::span::Span;
+use pd_domain::state::State;
 use pd_pipeline::ingest::Tally;
 use pd_pipeline::notify::metrics::Metrics;
 use pd_pipeline::stage::Status;
@@ -336,9 +336,7 @@ fn heartbeats(state: &State) -> impl Iterator<Item = (Labels<'static>, ConstGaug
 }
 
 fn incidents(state: &State) -> impl Iterator<Item = (Labels<'static>, ConstGauge<u64>)> {
-    let sum = |count: fn(&pd_domain::incidents::state::OpenCount) -> u64| {
-        state.open_counts.values().map(count).sum()
-    };
+    let sum = |count: fn(&pd_domain::state::OpenCount) -> u64| state.open_counts.values().map(count).sum();
     let counts: [(&str, u64); 4] = [
         ("triggered", sum(|c| c.triggered)),
         ("acknowledged", sum(|c| c.acknowledged)),

@@ -22,7 +22,7 @@ use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_channels::Transports;
 use pd_domain::format;
-use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_domain::notification::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::buffer::Buffer;
 use pd_pipeline::drill::plan::InjectedFault;
 use pd_pipeline::incidents::Incidents;

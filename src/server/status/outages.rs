@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::activity::AwayCause;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
+use pd_domain::system::activity::AwayCause;
 use pd_wire::status::ProcessReport;
 
 use super::peers::is_recent;

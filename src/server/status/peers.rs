@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
 use pd_base::time::Timestamp;
-use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_domain::notification::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::PeerSettings;
 use pd_store::shared::{self, Database, Presence};

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
-use pd_domain::channel::Channel;
 use pd_domain::event::DedupKey;
 use pd_domain::id::UserId;
-use pd_domain::incidents::state::State;
+use pd_domain::notification::recipient::Recipient;
 use pd_domain::notify::{FailingReceiver, ReceiverBacklog, merge_failures};
-use pd_domain::recipient::Recipient;
 use pd_domain::service::OWN_SERVICE;
+use pd_domain::state::State;
+use pd_domain::user::channel::Channel;
 use pd_pipeline::self_monitor::rules::{RECEIVER_KEY_PREFIX, ReceiverHealth};
 use pd_wire::status::BACKLOG_AGE;
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use pd_base::time::Timestamp;
-use pd_domain::activity::AwayCause;
+use pd_domain::system::activity::AwayCause;
 
 use crate::startup::data_dir::DataDir;
 

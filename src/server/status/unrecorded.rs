@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use pd_domain::activity::{Activity, Lapse};
+use pd_domain::system::activity::{Activity, Lapse};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, PartialEq, Default, Serialize, Deserialize)]

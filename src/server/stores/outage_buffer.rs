@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_pipeline::buffer::{Buffer, Settings};
 use pd_pipeline::stage::ProcessEnv;
 use pd_store::sqlite::journal::{Options, SqliteStore};

@@ -14,10 +14,11 @@ use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::{IncidentNumber, ServiceId, UserId};
 use pd_domain::incident::{ClosedIncident, StoredEvent};
-pub use pd_domain::listing::{Row, Sort, SortBy};
 use pd_domain::user::Urgency;
 
 use crate::journal::Error;
+
+pub use pd_domain::query::incidents::listing::{Row, Sort, SortBy};
 
 /// Selects the incidents of a list. Empty lists and `None` mean "any".
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

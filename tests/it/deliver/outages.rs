@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_kit::doubles::every_channel::{CHANNELS, Failure, Providers};
 use pd_kit::doubles::{http, twilio};
 use pd_kit::rig::paging::user;

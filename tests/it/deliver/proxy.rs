@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_kit::doubles::http::{Reply, Server};
 use pd_kit::doubles::twilio::{ACCOUNT, NUMBER};
 use pd_kit::rig::Rig;

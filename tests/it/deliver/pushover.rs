@@ -1,14 +1,14 @@
 //! Pushover: a page rings until somebody confirms it on a phone, or answers anywhere else.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
+use pd_kit::doubles::pushover::{Failure, GONE, NO_DEVICE, Server, TOKEN, key};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 use serde_json::Value;
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use pd_kit::doubles::pushover::{Failure, GONE, NO_DEVICE, Server, TOKEN, key};
-use pd_kit::rig::Rig;
-use pd_pipeline::notify::fixture;
 
 const KIND: &str = "pushover_contact_method";
 

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_channels::answers::Awaited;
-use pd_domain::channel::Channel;
 use pd_domain::incident::Status;
+use pd_domain::user::channel::Channel;
+use pd_kit::doubles::slack::{APP_TOKEN, DISABLED, Failure, SIGNING_SECRET, Server, TOKEN, call_back};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::Outcome;
 use serde_json::{Value, json};
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use pd_kit::doubles::slack::{APP_TOKEN, DISABLED, Failure, SIGNING_SECRET, Server, TOKEN, call_back};
-use pd_kit::rig::Rig;
-use pd_pipeline::notify::fixture;
 
 const ANN: &str = "U012AB3CD";
 

@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
+use pd_kit::doubles::teams::{Failure, Server};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::Outcome;
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, transports};
-use pd_kit::doubles::teams::{Failure, Server};
-use pd_kit::rig::Rig;
-use pd_pipeline::notify::fixture;
 
 const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
 

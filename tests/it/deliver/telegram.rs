@@ -7,19 +7,19 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use pd_channels::Transports;
 use pd_channels::answers::{Awaited, Poll, Received};
-use pd_domain::answer::AnswerGrant;
-use pd_domain::channel::Channel;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::Status;
+use pd_domain::notification::answer::AnswerGrant;
+use pd_domain::user::channel::Channel;
+use pd_kit::doubles::telegram::{BLOCKED, Failure, GROUP, MOVED, OTHER_TOKEN, Server, TOKEN};
+use pd_kit::rig::Rig;
 use pd_pipeline::keyring::Keyring;
+use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{Message, Outcome};
 use serde_json::json;
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use pd_kit::doubles::telegram::{BLOCKED, Failure, GROUP, MOVED, OTHER_TOKEN, Server, TOKEN};
-use pd_kit::rig::Rig;
-use pd_pipeline::notify::fixture;
 
 const ANN: i64 = 5_000_000_042;
 

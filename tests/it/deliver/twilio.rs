@@ -6,19 +6,19 @@ mod polling;
 use std::time::Duration;
 
 use pd_channels::Transports;
-use pd_domain::answer::plan::FRUITLESS_MAX;
-use pd_domain::channel::Channel;
+use pd_domain::query::replies::plan::FRUITLESS_MAX;
+use pd_domain::user::channel::Channel;
+use pd_kit::doubles::twilio::{
+    ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, press, report, write,
+};
+use pd_kit::rig::Rig;
 use pd_kit::rig::paging::{ANN, entries, incident, open, open_and_page, outcomes, user};
+use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::Outcome;
 use pd_server::config::Config;
 use serde_json::{Value, json};
 
 use super::{clock, outcome_text};
-use pd_kit::doubles::twilio::{
-    ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, press, report, write,
-};
-use pd_kit::rig::Rig;
-use pd_pipeline::notify::fixture;
 
 /// How long something immediate may take on a busy machine.
 const SOON: Duration = Duration::from_secs(60);

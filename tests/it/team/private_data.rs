@@ -190,7 +190,7 @@ fn many_changes_by_one_user_do_not_push_others_out_of_the_audit_log() {
     office.hire("olga", "--role observer");
     let (token, id) = (token_of(&office, "olga"), office.run("pd user show olga -q"));
     let mut connection = Connection::open(&office.rig.context().address).unwrap();
-    for number in 0..pd_domain::audit::RESPONDER_CHANGES_MAX + 20 {
+    for number in 0..pd_domain::system::audit::RESPONDER_CHANGES_MAX + 20 {
         let body = serde_json::json!({"user": {"name": format!("olga {number}")}}).to_string();
         let headers = format!("authorization: Bearer {token}\r\ncontent-type: application/json\r\n");
         let response =
@@ -200,7 +200,7 @@ fn many_changes_by_one_user_do_not_push_others_out_of_the_audit_log() {
     let records = office.rig.get("/audit/records?limit=1000").json()["records"].take();
     let (own, others): (Vec<_>, Vec<_>) =
         records.as_array().unwrap().iter().partition(|record| record["actors"][0]["id"] == id.trim());
-    assert_eq!(own.len(), pd_domain::audit::RESPONDER_CHANGES_MAX);
+    assert_eq!(own.len(), pd_domain::system::audit::RESPONDER_CHANGES_MAX);
     assert!(others.iter().any(|record| record["action"] == "create"), "{others:?}");
 }
 

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
-use pd_domain::command::{Actor, Bootstrap, Command, CommandOutput, CommandResult, NewUser, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{Bootstrap, Command, CommandOutput, CommandResult, NewUser, Operation};
+use pd_domain::decide::decide;
+use pd_domain::decide::input::Input;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, RawBody, Severity};
 use pd_domain::id::{IdKey, UserId};
-use pd_domain::incidents::decide::decide;
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::State;
-use pd_domain::sealed::{Sealed, SealedKey};
-use pd_domain::service::RoutingKey;
+use pd_domain::object::sealed::{Sealed, SealedKey};
+use pd_domain::state::State;
 use pd_domain::user::Role;
 use uuid::Uuid;
 

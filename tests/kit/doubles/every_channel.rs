@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 
 use super::front::Front;
-use super::http::Reply;
-use super::smtp::{Behaviour, Phase};
-use super::{http, ntfy, pushover, slack, smtp, teams, telegram, twilio, web_push};
+use super::http::{self, Reply};
+use super::smtp::{self, Behaviour, Phase};
+use super::{ntfy, pushover, slack, teams, telegram, twilio, web_push};
 use crate::rig::Rig;
 
 pub const CHANNELS: [Channel; 11] = [

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_domain::decide::input::Input;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incidents::input::Input;
 use pd_kit::memory::journal::MemoryStore;
+use pd_kit::purge_fixture::Fixture;
 use pd_store::archive::{Archive as _, Filter};
 use pd_store::journal::{JournalName, JournalStore};
 use uuid::Uuid;
-
-use pd_kit::purge_fixture::Fixture;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 

@@ -182,7 +182,7 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
     for log in [JournalName::door_events(old), JournalName::door_commands(old)] {
         bench.env.doors.close(&log).await.unwrap();
     }
-    bench.decide(vec![pd_domain::incidents::input::Input::DoorDrained { door: old }], Vec::new()).await;
+    bench.decide(vec![pd_domain::decide::input::Input::DoorDrained { door: old }], Vec::new()).await;
     bench.door = bench.open_door(bench.env.process).await;
     append_events(&mut bench, 300).await;
     bench.clock.advance(DAY);

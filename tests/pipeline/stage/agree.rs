@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
-use pd_domain::budget::Budget;
 use pd_domain::command::CommandResult;
+use pd_domain::system::budget::Budget;
 use pd_kit::memory::archive::MemoryArchive;
 use pd_kit::memory::journal::NoFaults;
 use pd_pipeline::ingest::SubmitError;

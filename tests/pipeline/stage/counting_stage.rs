@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use pd_base::time::Timestamp;
-use pd_domain::budget::Budget;
+use pd_domain::system::budget::Budget;
 use pd_pipeline::stage::{Body, Error, InputPosition, Lanes, SourceInput, Stage};
 use pd_store::journal::{Entry, JournalName, Seq};
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
 use pd_pipeline::ingest::{self, Admission, IngestError, LatestState, Limits, Writer};
 use pd_pipeline::overload::StageProgress;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd_domain::notify::NotificationId;
+use pd_domain::notification::id::NotificationId;
 use pd_domain::user::Channel;
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
 use pd_store::journal::JournalName;

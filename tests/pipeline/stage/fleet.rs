@@ -5,15 +5,16 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use pd_domain::access::actor::Actor;
 use pd_domain::command::{
-    Actor, Command, CommandOutput, CommandResult, IncidentChange, NewContactMethod, NewIncident,
+    Command, CommandOutput, CommandResult, IncidentChange, NewContactMethod, NewIncident,
     NotificationRuleFields, Operation, StatusChange,
 };
+use pd_domain::decide::input::Input;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::{ContactMethodId, UserId};
-use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::State;
-use pd_domain::notify::NotificationId;
-use pd_domain::service::RoutingKey;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::state::State;
 use pd_domain::user::{Channel, Occasion, Urgency};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Admission, CommandIntake, LatestState, Limits, SubmitError, Writer};

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use pd_base::ids::Ids as _;
 use pd_base::time::Timestamp;
-use pd_domain::command::{Actor, Bootstrap, Command, NewIntegration, NewUser, Operation};
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{Bootstrap, Command, NewIntegration, NewUser, Operation};
+use pd_domain::decide::input::Input;
 use pd_domain::event::EventAddress;
-use pd_domain::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IdKey;
-use pd_domain::incidents::input::Input;
-use pd_domain::service::RoutingKey;
+use pd_domain::service::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
 use pd_domain::user::Role;
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind, SeededFaults};
 use pd_pipeline::door::{self, DoorRegistration, Head};

@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
-use pd_domain::answer::Effect;
+use pd_domain::access::actor::Agent;
 use pd_domain::command::{CommandOutput, CommandResult};
+use pd_domain::fact::Fact;
 use pd_domain::id::{IncidentNumber, RecipientId, UserId};
-use pd_domain::incident::{Agent, NotifyOutcome, PageId};
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
-use pd_domain::notify::{self, NotificationId};
+use pd_domain::incident::{NotifyOutcome, PageId};
+use pd_domain::notification::answer::Effect;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notify;
+use pd_domain::state::State;
 use pd_domain::user::Role;
 use pd_store::journal::Seq;
 

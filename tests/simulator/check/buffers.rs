@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use pd_domain::notify::NotificationId;
-use pd_domain::outage::MESSAGES_PER_HOUR;
+use pd_domain::decide::outage::MESSAGES_PER_HOUR;
+use pd_domain::notification::id::NotificationId;
 use pd_domain::user::Channel;
 use pd_kit::memory::journal::MemoryStoreHandle;
 use pd_pipeline::door;

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pd_domain::fact::Fact;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::Message;
 

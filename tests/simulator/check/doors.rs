@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use pd_base::time::Timestamp;
+use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{DedupKey, EventAction, EventAddress};
+use pd_domain::fact::Fact;
 use pd_domain::id::IntegrationId;
-use pd_domain::incidents::fact::{Cause, Fact};
-use pd_domain::incidents::state::State;
-use pd_domain::service::RoutingKey;
+use pd_domain::incident::opening::Cause;
+use pd_domain::state::State;
 use pd_kit::memory::journal::MemoryStoreHandle;
 use pd_pipeline::door;
 use pd_pipeline::stage::Cursor;

@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
-use pd_domain::answer::conversation::MessageNote;
+use pd_domain::fact::Fact as Incidents;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incidents::fact::{Cause, Fact as Incidents};
+use pd_domain::incident::opening::Cause;
+use pd_domain::notification::answer::conversation::MessageNote;
 use pd_domain::notify::Fact as Notify;
 use pd_pipeline::stage::{Body, Cursor};
 use pd_store::journal::{JournalName, Seq};
@@ -96,7 +97,7 @@ fn incident_fact(fact: &Incidents) -> String {
 }
 
 fn notify_fact(fact: &Notify) -> String {
-    let list = |ids: &[pd_domain::notify::NotificationId]| {
+    let list = |ids: &[pd_domain::notification::id::NotificationId]| {
         ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
     match fact {

@@ -1,9 +1,9 @@
 //! Nothing is decided in a legacy storage format, the stages migrate in order, and an upgrade reaches both of them.
 
+use pd_domain::fact::Fact;
 use pd_domain::format::{NEWEST, is_legacy};
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
 use pd_domain::notify;
+use pd_domain::state::State;
 
 pub(super) fn check_incidents_fact(state: &State, fact: &Fact) -> Option<String> {
     let is_migration = matches!(fact, Fact::FormatEnabled { .. });

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAction, EventAddress};
-use pd_domain::forward::queue::QueuedEvent;
+use pd_domain::fact::Fact;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::Status;
-use pd_domain::incidents::fact::{Cause, Fact};
-use pd_domain::incidents::state::State;
+use pd_domain::incident::opening::Cause;
+use pd_domain::notification::forward::queue::QueuedEvent;
+use pd_domain::state::State;
 
 #[derive(Clone, Default)]
 pub(super) struct ForwardChecks {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::heartbeat::Heartbeat;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
+use pd_domain::fact::Fact;
+use pd_domain::service::heartbeat::Heartbeat;
+use pd_domain::state::State;
 
 /// `state` is the state before the fact.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {

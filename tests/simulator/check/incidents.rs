@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_domain::event::DedupKey;
+use pd_domain::fact::Fact;
 use pd_domain::id::{IncidentNumber, IntegrationId, UserId};
+use pd_domain::incident::opening::Cause;
 use pd_domain::incident::{Incident, PageId, Status};
-use pd_domain::incidents::fact::{Cause, Fact};
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use uuid::Uuid;
 
 use crate::responders::MANUAL_PAGE_TITLE;

@@ -4,13 +4,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pd_domain::access::actor::Agent;
+use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::event::sender_order::CLOCK_SKEW_MAX;
 use pd_domain::event::{DedupKey, EventAction, EventAddress};
+use pd_domain::fact::Fact;
 use pd_domain::id::{IncidentNumber, IntegrationId};
-use pd_domain::incident::{Agent, ResolveReason};
-use pd_domain::incidents::decide::CLOCK_SKEW_MAX;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
-use pd_domain::service::RoutingKey;
+use pd_domain::incident::ResolveReason;
+use pd_domain::state::State;
 use pd_store::journal::Seq;
 
 use crate::monitoring::Attempt;

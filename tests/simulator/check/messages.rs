@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
+use pd_domain::fact::PublishedEvent;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId, Status};
-use pd_domain::incidents;
-use pd_domain::incidents::fact::{PublishedEvent, UserPaged};
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::page::UserPaged;
+use pd_domain::notify::Fact;
 use pd_domain::notify::state::State;
-use pd_domain::notify::{Fact, NotificationId};
+use pd_domain::state::State as IncidentsState;
 use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::{AboutIncident, Message};
 use pd_store::journal::Seq;
@@ -128,7 +130,7 @@ impl MessageChecks {
         process: Uuid,
         message: &Message,
         now: Timestamp,
-        known: Option<&incidents::state::State>,
+        known: Option<&IncidentsState>,
     ) -> Vec<String> {
         let Some(claim) = self.claims.get(&(id_of(message), process)) else {
             return vec![format!("message {} is sent without a claim", id_of(message))];

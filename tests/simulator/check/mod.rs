@@ -26,9 +26,9 @@ mod subscriptions;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_domain::fact::Fact;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_domain::user::Channel;
 use pd_kit::memory::journal::{MemoryStore, MemoryStoreHandle};
 use pd_pipeline::incidents::Incidents;

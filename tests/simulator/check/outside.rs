@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use pd_api::sha256_hex;
 use pd_base::time::Timestamp;
-use pd_domain::forward::queue::QueuedEvent;
-use pd_domain::incidents::fact::Fact;
+use pd_domain::fact::Fact;
+use pd_domain::notification::forward::queue::QueuedEvent;
 use pd_store::journal::JournalName;
 
 use super::Checker;

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use pd_domain::notify::{self, NotificationId};
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notify;
 use pd_domain::user::Channel;
 use pd_store::journal::JournalName;
 use uuid::Uuid;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
+use pd_domain::fact::Fact;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId};
-use pd_domain::incidents::fact::Fact;
 use pd_domain::notify;
 use pd_store::journal::Seq;
 

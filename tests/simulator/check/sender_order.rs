@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pd_domain::access::actor::Agent;
 use pd_domain::event::{DedupKey, EventAction};
-use pd_domain::incident::Agent;
-use pd_domain::incidents::fact::{Cause, Fact};
-use pd_domain::incidents::state::State;
+use pd_domain::fact::Fact;
+use pd_domain::incident::opening::Cause;
+use pd_domain::state::State;
 
 use crate::late_senders::StateChange;
 

@@ -4,13 +4,14 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::cover::CoverStatus;
+use pd_domain::fact::Fact;
 use pd_domain::id::UserId;
 use pd_domain::incident::{EscalateReason, LogEntryKind};
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
-use pd_domain::policy::Target;
-use pd_domain::schedule::{OnCallSource, Span};
+use pd_domain::on_call::cover::CoverStatus;
+use pd_domain::on_call::policy::Target;
+use pd_domain::on_call::schedule::OnCallSource;
+use pd_domain::span::Span;
+use pd_domain::state::State;
 
 /// `state` is that before the fact.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::time::Timestamp;
+use pd_domain::fact::Fact;
 use pd_domain::id::IncidentNumber;
-use pd_domain::incident_event::EventType;
-use pd_domain::incidents::fact::Fact;
-use pd_domain::incidents::state::State;
-use pd_domain::notify::{self, NotificationId};
-use pd_domain::purpose::Purpose;
+use pd_domain::incident::event_type::EventType;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notify;
+use pd_domain::state::State;
 use pd_pipeline::notify::transport::Message;
 
 use crate::providers::id_of;

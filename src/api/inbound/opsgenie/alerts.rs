@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use pd_base::integration::settings::KeyScope;
-use pd_domain::incident::{Agent, Alert, AlertPosition, Incident, LogEntry, LogEntryKind, Status};
-use pd_domain::incidents::state::State;
-use pd_domain::privacy::{hide_keys, without_keys};
+use pd_domain::access::actor::Agent;
+use pd_domain::id::AlertPosition;
+use pd_domain::incident::{Alert, Incident, LogEntry, LogEntryKind, Status};
+use pd_domain::query::privacy::{hide_keys, without_keys};
+use pd_domain::state::State;
 use pd_pipeline::ingest::RejectReason;
 use pd_senders::events_v2::lenient;
 use pd_senders::json::{first_text, items, text};

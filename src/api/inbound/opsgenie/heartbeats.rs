@@ -1,8 +1,8 @@
 //! Pings and reads heartbeats, by name.
 
 use http::StatusCode;
-use pd_domain::heartbeat::{Health, Heartbeat, PingKind};
-use pd_domain::incidents::state::State;
+use pd_domain::service::heartbeat::{Health, Heartbeat, PingKind};
+use pd_domain::state::State;
 use pd_pipeline::door::PingHead;
 use pd_pipeline::ingest::{Origin, RejectReason};
 use serde_json::{Value, json};

@@ -1,8 +1,7 @@
 //! What Opsgenie's names of alerts and priorities mean here.
 
-use pd_domain::id::{IncidentNumber, LongId, PriorityId};
-use pd_domain::incident::AlertPosition;
-use pd_domain::incidents::state::State;
+use pd_domain::id::{AlertPosition, IncidentNumber, LongId, PriorityId};
+use pd_domain::state::State;
 use pd_pipeline::ingest::RejectReason;
 use pd_senders::events_v2::lenient;
 use pd_senders::json::text;

@@ -9,9 +9,8 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::analysis::report::analytics::{History, IncidentTotals, Transfer};
 use pd_domain::analysis::report::percentile;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::absence::merge_spans;
-use pd_domain::schedule::{Span, clip};
+use pd_domain::span::{Span, clip, merge_spans};
+use pd_domain::state::State;
 use pd_domain::user::Urgency;
 use pd_wire::rest::analytics::{AggregateUnit, Analytics, AnalyticsRequest, IncidentMetrics, RowKey};
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use pd_domain::analysis::report::analytics::Effort;
 use pd_domain::id::TeamId;
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_wire::endpoints;
 use pd_wire::rest::analytics::{Analytics, AnalyticsRequest, EffortMetrics, RowKey, SortOrder};
 use serde::Serialize;

@@ -7,10 +7,9 @@ use std::time::Duration;
 use futures_util::TryStreamExt as _;
 use pd_domain::analysis::report::analytics::{Effort, History, Transfer};
 use pd_domain::id::{ScheduleId, TeamId, UserId};
-use pd_domain::incidents::state::State;
-use pd_domain::policy::DirectTarget;
-use pd_domain::schedule::absence::merge_spans;
-use pd_domain::schedule::{Span, clip};
+use pd_domain::on_call::policy::DirectTarget;
+use pd_domain::span::{Span, clip, merge_spans};
+use pd_domain::state::State;
 use pd_wire::rest::analytics::{Analytics, AnalyticsRequest, ResponderMetrics, RowKey};
 
 use super::selection::Selection;

@@ -8,8 +8,8 @@ use pd_base::zone::Zone;
 use pd_domain::analysis::report::analytics::{History, Transfer};
 use pd_domain::id::{PolicyId, PriorityId, ServiceId, TeamId, UserId};
 use pd_domain::incident::Incident;
-use pd_domain::incidents::state::State;
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
+use pd_domain::state::State;
 use pd_wire::rest::analytics::{AnalyticsFilters, AnalyticsRequest};
 
 use crate::incidents::{LoadedIncident, history};

@@ -13,22 +13,24 @@ use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::{StatusCode, header};
+use pd_api::deps::Deps;
 use pd_base::address;
 use pd_base::details::one_line;
-use pd_domain::command::{Actor, CommandResult, NewUser, Operation, UserChange};
-use pd_domain::sign_in::{Identity, ProviderSignIn};
+use pd_domain::access::actor::Actor;
+use pd_domain::access::sign_in::Identity;
+use pd_domain::command::{CommandResult, NewUser, Operation, ProviderSignIn, UserChange};
 use pd_domain::user::Role;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use self::claims::Claims;
-pub use self::provider::Provider;
 use self::provider::ProviderError;
-pub use self::settings::Settings;
 use super::browser::{Browser, Refusal};
 use super::codes::{NEXT_BYTES_MAX, refuse};
 use crate::{HOME, OWN_PAGE};
-use pd_api::deps::Deps;
+
+pub use self::provider::Provider;
+pub use self::settings::Settings;
 
 const CALLBACK: &str = "/login/oidc/callback";
 /// Followed by the start of the sign-in's `state`, so that each tab has its own cookie.

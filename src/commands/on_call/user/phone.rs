@@ -2,7 +2,7 @@
 
 use pd_base::address;
 use pd_client::{Client, Typed};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_wire::endpoints;
 use pd_wire::rest::contact_method::{ContactMethod, ContactMethodUpdate};
 use pd_wire::rest::envelope::One;

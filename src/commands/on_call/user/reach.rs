@@ -6,7 +6,7 @@ use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
 use pd_base::text::count_of;
 use pd_client::{Client, Typed};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_wire::configuration::{self as file, Configuration, seconds};
 use pd_wire::endpoint::Call;
 use pd_wire::rest::contact_method::{ContactMethod, ContactMethodUpdate};

@@ -8,8 +8,8 @@ use pd_base::zone::Zone;
 
 use super::services::Response;
 use crate::id::UserId;
+use crate::incident::responder::Reply;
 use crate::incident::{EscalateReason, Incident, LogEntryKind, NotifyOutcome, ResolveReason, Status};
-use crate::responder::Reply;
 
 /// How an incident passed from one set of assignees to the next.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

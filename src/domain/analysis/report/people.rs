@@ -9,8 +9,7 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 
 use crate::id::UserId;
-use crate::schedule::Span;
-use crate::schedule::absence::merge_spans;
+use crate::span::{Span, merge_spans};
 
 const DAY_SECONDS: u32 = 24 * 60 * 60;
 

@@ -6,13 +6,12 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
-use crate::activity::{Lapse, LapseKind, Ledger, hour_of};
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome, UnreachedReason};
-use crate::incidents::decide::page_steps;
-use crate::incidents::state::State;
-use crate::schedule::absence::merge_spans;
-use crate::schedule::{Span, clip};
+use crate::notification::page::page_steps;
+use crate::span::{Span, clip, merge_spans};
+use crate::state::State;
+use crate::system::activity::{Lapse, LapseKind, Ledger, hour_of};
 use crate::user::{Channel, Urgency};
 
 /// From the acceptance of an event to a provider's acceptance of the first message.
@@ -266,9 +265,10 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
-    use crate::activity::{Activity, AwayCause, RefusalCause};
-    use crate::incident::{Agent, EscalateReason, Hold, HoldReason, LogEntry, ReleaseReason};
-    use crate::incidents::fact::{Cause, IncidentOpened};
+    use crate::access::actor::Agent;
+    use crate::incident::opening::{Cause, IncidentOpened};
+    use crate::incident::{EscalateReason, Hold, HoldReason, LogEntry, ReleaseReason};
+    use crate::system::activity::{Activity, AwayCause, RefusalCause};
 
     fn at(seconds: i64) -> Timestamp {
         Timestamp::from_millis(seconds * 1000)

@@ -10,9 +10,9 @@ use super::{Noise, Services, interruptions, pages, percentile};
 use crate::event::ellipsis;
 use crate::id::UserId;
 use crate::incident::Incident;
-use crate::incidents::state::State;
-use crate::schedule::Span;
-use crate::subscription::{PersonWeek, ServiceWeek, WeeklyReport};
+use crate::span::Span;
+use crate::state::State;
+use crate::user::subscription::{PersonWeek, ServiceWeek, WeeklyReport};
 
 const ROWS_MAX: usize = 10;
 const REPEATED_MAX: usize = 5;

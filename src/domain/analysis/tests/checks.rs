@@ -5,18 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::analysis::check::{Finding, FindingKind, Rendered, Why, check as prove, schedules_in_use};
-use crate::analysis::reachability::Reachability;
 use crate::command::Operation;
+use crate::decide::dry_run_event;
+use crate::decide::input::Input;
+use crate::decide::tests::script::{run, since_start};
+use crate::decide::tests::world::{START, World};
 use crate::event::EventAction;
+use crate::fact::Fact;
 use crate::id::{IdKey, PolicyId, ScheduleId, ServiceId, UserId};
-use crate::incidents::decide::dry_run_event;
-use crate::incidents::fact::Fact;
-use crate::incidents::input::Input;
-use crate::incidents::state::State;
-use crate::incidents::tests::script::{run, since_start};
-use crate::incidents::tests::world::{START, World};
-use crate::policy::Target;
-use crate::schedule::Span;
+use crate::on_call::policy::Target;
+use crate::query::reachability::Reachability;
+use crate::span::Span;
+use crate::state::State;
 use crate::user::{Channel, Urgency};
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);

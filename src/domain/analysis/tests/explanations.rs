@@ -5,16 +5,18 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use crate::access::actor::Agent;
 use crate::analysis::explanation::{EscalationStop, MatchedRule, PageReason, UserExplanation, explain};
 use crate::command::Operation;
-use crate::incident::{Agent, NotifyOutcome};
-use crate::incidents::fact::Fact;
-use crate::incidents::tests::script::{run, since_start};
-use crate::incidents::tests::world::World;
+use crate::decide::tests::script::{run, since_start};
+use crate::decide::tests::world::World;
+use crate::fact::Fact;
+use crate::incident::NotifyOutcome;
+use crate::notification::id::NotificationId;
+use crate::notify;
 use crate::notify::decide::decide;
 use crate::notify::input::Input;
 use crate::notify::state::State;
-use crate::notify::{self, NotificationId};
 use crate::user::{Channel, Urgency};
 
 fn tell(world: &World, person: &UserExplanation) -> String {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::analysis::simulation::{SimulatedStep, SimulationEnd, simulate};
+use crate::decide::input::Input;
+use crate::decide::tests::script::{duration, run, since_start};
+use crate::decide::tests::world::{START, World};
 use crate::event::EventAction;
-use crate::incidents::input::Input;
-use crate::incidents::tests::script::{duration, run, since_start};
-use crate::incidents::tests::world::{START, World};
 use crate::notify::state::State;
 use crate::user::Channel;
 

@@ -7,10 +7,11 @@ use uuid::Uuid;
 
 use super::Draft;
 use crate::id::ContactMethodId;
-use crate::notify::limits::CLAIM_DEADLINE;
+use crate::notification::id::NotificationId;
+use crate::notification::limits::CLAIM_DEADLINE;
+use crate::notify::Fact;
 use crate::notify::queue::{Rank, RankQueue};
 use crate::notify::state::FirstSend;
-use crate::notify::{Fact, NotificationId};
 use crate::user::Channel;
 
 impl Draft {

@@ -5,10 +5,11 @@ use std::time::Duration;
 use super::Draft;
 use crate::id::IncidentNumber;
 use crate::incident::PageId;
-use crate::incidents::fact::UserPaged;
-use crate::notify::limits::{CLAIM_DEADLINE, CLOCK_SKEW_MAX};
+use crate::notification::id::NotificationId;
+use crate::notification::limits::{CLAIM_DEADLINE, CLOCK_SKEW_MAX};
+use crate::notification::page::UserPaged;
+use crate::notify::Fact;
 use crate::notify::state::Progress;
-use crate::notify::{Fact, NotificationId};
 
 impl Draft {
     /// Brings an incident's notifications forward along with its timers.

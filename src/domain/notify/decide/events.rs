@@ -7,14 +7,16 @@ use pd_base::mutants::{self, Mutant};
 
 use super::Draft;
 use super::outcomes::failed;
+use crate::fact::PublishedEvent;
 use crate::id::{IncidentNumber, ObjectId, RecipientId};
 use crate::incident::PageId;
-use crate::incidents::fact::{PageContact, PageStep, PublishedEvent, UserPaged};
-use crate::notify::limits::{EVENTS_WAITING_MAX, MAIL_RETRY_AGE_MAX};
+use crate::notification::id::NotificationId;
+use crate::notification::limits::{EVENTS_WAITING_MAX, MAIL_RETRY_AGE_MAX};
+use crate::notification::page::{PageContact, PageStep, UserPaged};
+use crate::notification::purpose::Purpose;
+use crate::notify::Fact;
 use crate::notify::state::{Notification, Page};
-use crate::notify::{Fact, NotificationId};
-use crate::purpose::Purpose;
-use crate::sealed::Sealed;
+use crate::object::sealed::Sealed;
 use crate::user::{Channel, Urgency};
 
 impl Draft {

@@ -7,17 +7,17 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 
 use super::Draft;
-use crate::answer::conversation::{About, Delivery, MessageNote, SentMessage};
 use crate::id::UserId;
-use crate::notice::Notice;
+use crate::notification::answer::conversation::{About, Delivery, MessageNote, SentMessage};
+use crate::notification::id::NotificationId;
+use crate::notification::limits::CLAIM_DEADLINE;
+use crate::notification::notice::Notice;
+use crate::notification::purpose::Purpose;
+use crate::notification::recipient::Recipient;
+use crate::notify::Fact;
 use crate::notify::input::AttemptOutcome;
-use crate::notify::limits::CLAIM_DEADLINE;
-use crate::notify::state::Page;
-use crate::notify::state::Progress;
-use crate::notify::{Fact, NotificationId};
-use crate::purpose::Purpose;
-use crate::recipient::Recipient;
-use crate::shift_notice::ShiftNoticeKind;
+use crate::notify::state::{Page, Progress};
+use crate::on_call::shift_notice::ShiftNoticeKind;
 
 impl Draft {
     pub(super) fn note_claim(&mut self, ids: &[NotificationId]) {

@@ -21,8 +21,8 @@ use pd_base::time::Timestamp;
 use super::input::Input;
 use super::state::State;
 use super::{Fact, evolve};
-use crate::budget::{Budget, Metered};
 use crate::format;
+use crate::system::budget::{Budget, Metered};
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Decision {

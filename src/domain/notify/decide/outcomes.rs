@@ -12,13 +12,14 @@ use uuid::Uuid;
 
 use super::{Draft, retry};
 use crate::incident::{NotifyOutcome, PageId};
-use crate::incidents::fact::PageContact;
+use crate::notification::id::NotificationId;
+use crate::notification::limits::NOTIFICATIONS_PER_STEP;
+use crate::notification::page::PageContact;
+use crate::notification::purpose::Purpose;
+use crate::notify::Fact;
 use crate::notify::input::AttemptOutcome;
-use crate::notify::limits::NOTIFICATIONS_PER_STEP;
 use crate::notify::queue::Rank;
 use crate::notify::state::Progress;
-use crate::notify::{Fact, NotificationId};
-use crate::purpose::Purpose;
 use crate::user::Channel;
 
 impl Draft {

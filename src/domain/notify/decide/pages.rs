@@ -5,62 +5,70 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 
 use super::{Draft, retry};
+use crate::fact::{Fact as IncidentsFact, FactName};
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{CancelReason, NotifyOutcome, PageId};
-use crate::incidents;
-use crate::incidents::fact::{FactName, PageContact, UserPaged};
+use crate::notification::id::NotificationId;
+use crate::notification::page::{PageContact, UserPaged};
+use crate::notification::purpose::Purpose;
+use crate::notify::Fact;
 use crate::notify::state::{AwaitedReport, Notification, Page};
-use crate::notify::{Fact, NotificationId};
-use crate::purpose::Purpose;
 
 impl Draft {
     /// Handles a fact of the incidents stage. Claimed notifications are not cancelled here: the process that sends them
     /// checks once more itself.
-    pub(super) fn incident_fact(&mut self, fact: &incidents::fact::Fact) {
-        use incidents::fact::Fact as Said;
+    pub(super) fn incident_fact(&mut self, fact: &IncidentsFact) {
         match fact {
-            Said::UserPaged(paged) => self.plan(paged),
-            Said::EventsPublished { to, events, first, at: _ } => self.plan_events(to, events, *first),
-            Said::IncidentAcknowledged { number, .. } => {
+            IncidentsFact::UserPaged(paged) => self.plan(paged),
+            IncidentsFact::EventsPublished { to, events, first, at: _ } => {
+                self.plan_events(to, events, *first)
+            }
+            IncidentsFact::IncidentAcknowledged { number, .. } => {
                 self.cancel_incident(*number, CancelReason::Acknowledged, |page| page.purpose.escalates());
             }
-            Said::IncidentUnacknowledged { number, .. } => {
+            IncidentsFact::IncidentUnacknowledged { number, .. } => {
                 let reminds = |page: &Page| page.purpose == Purpose::Reminder;
                 self.cancel_incident(*number, CancelReason::Unacknowledged, reminds);
             }
-            Said::IncidentResolved { number, .. } => {
+            IncidentsFact::IncidentResolved { number, .. } => {
                 // A status update or an event may be about the resolution.
                 let ends = |page: &Page| page.purpose.asks() || mutants::is(Mutant::EventCancelledByResolve);
                 self.cancel_incident(*number, CancelReason::Resolved, ends);
             }
-            Said::IncidentAssigned { number, users, .. } => {
+            IncidentsFact::IncidentAssigned { number, users, .. } => {
                 let other =
                     |page: &Page| page.purpose.escalates() && !users.iter().any(|user| page.is_for(*user));
                 self.cancel_incident(*number, CancelReason::Reassigned, other);
             }
-            Said::IncidentRestored { number, .. } => {
+            IncidentsFact::IncidentRestored { number, .. } => {
                 let undone = |page: &Page| page.purpose.escalates() || page.purpose == Purpose::Reminder;
                 self.cancel_incident(*number, CancelReason::Undone, undone);
             }
-            Said::PagesRecalled { number, reason: CancelReason::Unreached, .. } => self.give_up(*number),
-            Said::PagesRecalled { number, reason, .. } => {
+            IncidentsFact::PagesRecalled { number, reason: CancelReason::Unreached, .. } => {
+                self.give_up(*number)
+            }
+            IncidentsFact::PagesRecalled { number, reason, .. } => {
                 self.cancel_incident(*number, *reason, |page| page.purpose.escalates());
             }
-            Said::ResponderReplied { number, user, .. } => {
+            IncidentsFact::ResponderReplied { number, user, .. } => {
                 let asked = |page: &Page| page.purpose == Purpose::Responder && page.is_for(*user);
                 self.cancel_incident(*number, CancelReason::Answered, asked);
             }
-            Said::DeliveryFailed { number, user, receipt, contact, resend, at: _ } => {
+            IncidentsFact::DeliveryFailed { number, user, receipt, contact, resend, at: _ } => {
                 if let Some(contact) = contact {
                     self.discount_message(contact);
                 }
                 self.delivery_failed(*number, *user, receipt, contact.as_deref().filter(|_| *resend));
             }
-            Said::TimersCorrected { number, back_by, .. } => self.correct_notifications(*number, *back_by),
-            Said::UserDeleted { id } => self.cancel_contacts(*id, |_| true),
-            Said::ContactMethodRemoved { user, id } => self.cancel_contacts(*user, |contact| contact == *id),
-            Said::EpochStarted { epoch, .. } => self.start_epoch(*epoch),
-            Said::FormatEnabled { format, .. } => {
+            IncidentsFact::TimersCorrected { number, back_by, .. } => {
+                self.correct_notifications(*number, *back_by)
+            }
+            IncidentsFact::UserDeleted { id } => self.cancel_contacts(*id, |_| true),
+            IncidentsFact::ContactMethodRemoved { user, id } => {
+                self.cancel_contacts(*user, |contact| contact == *id)
+            }
+            IncidentsFact::EpochStarted { epoch, .. } => self.start_epoch(*epoch),
+            IncidentsFact::FormatEnabled { format, .. } => {
                 if *format > self.state.format {
                     self.emit(Fact::FormatEnabled { format: *format, at: self.now });
                 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use crate::notify::limits::{
+use crate::notification::limits::{
     ATTEMPTS_MAX, BLOCKING_DELAY_MAX, MAIL_ATTEMPTS_MAX, MAIL_RETRY_AGE_MAX, MAIL_RETRY_CAP, RETRY_AFTER_MAX,
     RETRY_AGE_MAX, RETRY_BASE, RETRY_CAP, URGENT_ATTEMPTS_MAX,
 };

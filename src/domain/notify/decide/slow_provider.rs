@@ -5,10 +5,11 @@ use pd_base::time::Timestamp;
 
 use super::Draft;
 use crate::incident::PageId;
-use crate::notify::limits::PROVIDER_PATIENCE;
+use crate::notification::id::NotificationId;
+use crate::notification::limits::PROVIDER_PATIENCE;
+use crate::notify::Fact;
 use crate::notify::queue::Rank;
 use crate::notify::state::Notification;
-use crate::notify::{Fact, NotificationId};
 
 impl Draft {
     pub(super) fn check_pages(&mut self) {

@@ -14,14 +14,17 @@ use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::{Decision, decide};
+use crate::access::actor::Agent;
+use crate::fact::Fact as Said;
 use crate::id::{ContactMethodId, IdKey, IncidentNumber, ObjectId, PageSourceId, UserId};
-use crate::incident::{Agent, CancelReason, NotifyOutcome, PageId, ResolveReason};
-use crate::incidents::fact::{Fact as Said, PageContact, PageStep, UserPaged};
+use crate::incident::{CancelReason, NotifyOutcome, PageId, ResolveReason};
+use crate::notification::id::NotificationId;
+use crate::notification::page::{PageContact, PageStep, UserPaged};
+use crate::notification::purpose::Purpose;
+use crate::notify::Fact;
 use crate::notify::input::{AttemptOutcome, Input};
 use crate::notify::state::State;
-use crate::notify::{Fact, NotificationId};
-use crate::purpose::Purpose;
-use crate::sealed::Sealed;
+use crate::object::sealed::Sealed;
 use crate::user::{Channel, Urgency};
 
 /// The processes of these tests.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pd_domain::analysis::check::{FindingKind, Rendered, check};
-use pd_domain::schedule::Span;
+use pd_domain::span::Span;
 use pd_wire::configuration::seconds::DAY;
 use serde_json::{Value, json};
 

@@ -8,14 +8,15 @@ mod weekly_report;
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
-use pd_domain::channel::PUSH_SUBSCRIPTION_GONE;
 use pd_domain::id::ContactMethodId;
-use pd_domain::incidents::state::State;
-use pd_domain::incidents::table::Object;
-use pd_domain::notice::Notice;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::purpose::Purpose;
-use pd_domain::schedule::{Span, TIME_MAX};
+use pd_domain::notification::notice::Notice;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::on_call::schedule::TIME_MAX;
+use pd_domain::span::Span;
+use pd_domain::state::State;
+use pd_domain::state::tables::InState;
+use pd_domain::user::channel::PUSH_SUBSCRIPTION_GONE;
 
 use super::compose::MessageContext;
 use super::transport::{Addressee, NoticeText};
@@ -80,7 +81,7 @@ impl Writer<'_> {
         }
     }
 
-    fn name<T: Object>(&self, id: T::Id) -> Arc<str> {
+    fn name<T: InState>(&self, id: T::Id) -> Arc<str> {
         let current = T::table(self.state).get(&id).map(|object| object.name().into());
         current
             .or_else(|| self.state.former_name(T::KIND, id.into()).cloned())

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::cover::Offer;
-use pd_domain::handoff;
 use pd_domain::id::{CalendarId, ScheduleId};
-use pd_domain::notice::MovedShift;
-use pd_domain::schedule::{Calendar, Schedule, Shift, Span, TIME_MAX, join_by_user};
+use pd_domain::notification::notice::MovedShift;
+use pd_domain::on_call::cover::Offer;
+use pd_domain::on_call::schedule::{Calendar, Schedule, Shift, TIME_MAX, join_by_user};
+use pd_domain::query::on_call::handoff;
+use pd_domain::span::Span;
 use pd_domain::user::User;
 
 use super::Writer;

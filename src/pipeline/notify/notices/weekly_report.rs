@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use pd_base::details::one_line;
-use pd_domain::subscription::WeeklyReport;
 use pd_domain::user::User;
+use pd_domain::user::subscription::WeeklyReport;
 
 use super::Writer;
 use crate::notify::transport::NoticeText;

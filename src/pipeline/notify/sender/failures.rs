@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::channel::{Channel, Provider};
-use pd_domain::notify::NotificationId;
+use pd_domain::notification::id::NotificationId;
 use pd_domain::notify::input::AttemptOutcome;
+use pd_domain::user::channel::{Channel, Provider};
 
 use super::Task;
 use crate::notify::destinations::{Destination, Reaction};

@@ -8,13 +8,13 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use pd_domain::channel::{Channel, SendLimits};
 use pd_domain::id::ContactMethodId;
-use pd_domain::incidents;
-use pd_domain::notify::NotificationId;
+use pd_domain::notification::id::NotificationId;
+use pd_domain::notification::recipient::Recipient;
 use pd_domain::notify::input::Input;
 use pd_domain::notify::state::{FirstSend, State};
-use pd_domain::recipient::Recipient;
+use pd_domain::state::State as IncidentsState;
+use pd_domain::user::channel::{Channel, SendLimits};
 
 use super::Sender;
 use crate::notify::compose;
@@ -115,7 +115,7 @@ impl Sender {
     /// Where a notification goes. Empty if its address is not known: then its claim ends without a provider.
     pub(super) fn destination(
         &self,
-        incidents: &incidents::state::State,
+        incidents: &IncidentsState,
         state: &State,
         id: NotificationId,
     ) -> String {

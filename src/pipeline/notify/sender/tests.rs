@@ -7,21 +7,23 @@ mod shutdown;
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::SeqCst;
 
 use futures_util::future::BoxFuture;
+use pd_base::clock::{Clock, VirtualClock};
+use pd_base::ids::{Ids, SystemIds};
+use pd_domain::fact::Fact as Said;
+use pd_domain::id::{ContactMethodId, IdKey, ObjectId, UserId};
+use pd_domain::incident::{CancelReason, Incident, NotifyOutcome, PageId, Status};
+use pd_domain::notification::page::{PageStep, UserPaged};
+use pd_domain::notify::decide::decide;
+use pd_domain::state::Account;
+use pd_domain::user::{ContactHealth, ContactMethod, Role, Urgency, User};
 use tokio::sync::watch;
 
 use super::*;
 use crate::notify::transport::{self, Message};
-use pd_base::clock::{Clock, VirtualClock};
-use pd_base::ids::{Ids, SystemIds};
-use pd_domain::id::{ContactMethodId, IdKey, ObjectId, UserId};
-use pd_domain::incident::{CancelReason, Incident, NotifyOutcome, PageId, Status};
-use pd_domain::incidents::fact::{Fact as Said, PageStep, UserPaged};
-use pd_domain::incidents::state::Account;
-use pd_domain::notify::decide::decide;
-use pd_domain::user::{ContactHealth, ContactMethod, Role, Urgency, User};
 
 #[cfg(test)]
 use crate::notify::fixture;
@@ -110,7 +112,7 @@ fn incident(number: u64, status: Status) -> Incident {
 struct Bench {
     clock: Arc<VirtualClock>,
     keyring: Arc<Keyring>,
-    incidents: watch::Sender<incidents::state::State>,
+    incidents: watch::Sender<IncidentsState>,
     state: State,
     sender: Sender,
     outcomes: mpsc::Receiver<Input>,
@@ -138,7 +140,7 @@ impl Bench {
             epoch: 0,
             id_shifts: Vec::new(),
         };
-        let state = incidents::state::State { account: Some(account), ..Default::default() };
+        let state = IncidentsState { account: Some(account), ..Default::default() };
         let (incidents, newest) = watch::channel(state);
         let deps = Deps {
             process: US,

@@ -1,7 +1,8 @@
 //! A door, and stages behind it with a limited speed.
 
+use pd_domain::event::routing_key::RoutingKey;
+
 use super::*;
-use pd_domain::service::RoutingKey;
 
 fn key(n: u8) -> SenderId {
     SenderId::Known(RoutingKey::from_random([n; 16]))

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use pd_base::clock::SystemClock;
 use pd_base::config::{StoreUrl, Stores};
-use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_domain::notification::limits::CLOCK_SKEW_MAX;
 use serde::Serialize;
 use serde_json::{Map, Value};
 

@@ -7,7 +7,7 @@ use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use pd_domain::event::EventAddress;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{ClosedIncident, StoredEvent};
-use pd_domain::incidents::state::State;
+use pd_domain::state::State;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
 use pd_store::archive::{Archive, Filter, Row, Sort};

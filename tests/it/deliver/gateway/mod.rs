@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_channels::answers::{Callback, Received};
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
+use pd_kit::doubles::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
+use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::{Message, MessageKind, Outcome};
 
 use super::outcome_text;
 use super::paging::transports;
-use pd_kit::doubles::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
-use pd_pipeline::notify::fixture;
 
 const NUMBER: &str = "+447700900123";
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use pd_domain::channel::Channel;
+use pd_domain::user::channel::Channel;
 use pd_kit::rig::poll;
 use pd_kit::rig::system::process_state;
 use serde_json::{Value, json};

@@ -29,7 +29,7 @@ fn a_quiet_service_goes_before_a_flood_of_webhooks_to_the_same_user() {
 #[test]
 fn notifications_behind_a_slow_receiver_count_as_backlog() {
     let start = Timestamp::from_millis(1_767_225_600_000);
-    let in_flight = crate::notify::limits::CONTACT_CLAIMS_MAX as usize;
+    let in_flight = crate::notification::limits::CONTACT_CLAIMS_MAX as usize;
     for (pages, expected) in [(in_flight, None), (in_flight + 7, Some((7, start)))] {
         let page = |n: usize| {
             Input::Incidents(Said::UserPaged(Box::new(paged(n as u64, start, &[(0, Channel::Webhook)], &[]))))

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 
 use super::*;
-use crate::notify::limits::LIMITED_URGENT_WINDOW;
+use crate::notification::limits::LIMITED_URGENT_WINDOW;
 use crate::notify::queue::Rank;
 use crate::notify::snapshot::{Record, records, restore};
 

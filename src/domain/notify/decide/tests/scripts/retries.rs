@@ -1,7 +1,7 @@
 //! How long a failing notification is retried, and how the failure is reported.
 
 use super::*;
-use crate::notify::limits::{ATTEMPTS_MAX, URGENT_ATTEMPTS_MAX};
+use crate::notification::limits::{ATTEMPTS_MAX, URGENT_ATTEMPTS_MAX};
 
 type Script = Vec<(f64, Vec<In>, &'static str)>;
 

@@ -1,0 +1,73 @@
+//! Configuration objects that share one set of operations and facts.
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::id::{ObjectId, ScheduleId};
+use crate::notification::endpoint::Endpoint;
+use crate::notification::forward::Forward;
+use crate::notification::team_channel::TeamChannel;
+use crate::notification::webhook::WebhookSubscription;
+use crate::object::AnyObject;
+use crate::object::tag::Tag;
+use crate::service::business_service::BusinessService;
+use crate::user::ContactHealth;
+use crate::user::channel::Channel;
+
+/// An object of a kind that has no facts and operations of its own, but shares those that carry this.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StoredObject {
+    Webhook(WebhookSubscription),
+    TeamChannel(TeamChannel),
+    Forward(Forward),
+    BusinessService(BusinessService),
+    Tag(Tag),
+}
+
+impl StoredObject {
+    pub(crate) fn get(&self) -> &dyn AnyObject {
+        match self {
+            Self::Webhook(it) => it,
+            Self::TeamChannel(it) => it,
+            Self::Forward(it) => it,
+            Self::BusinessService(business) => business,
+            Self::Tag(tag) => tag,
+        }
+    }
+}
+
+impl Tag {
+    pub fn stored(self) -> Box<StoredObject> {
+        Box::new(StoredObject::Tag(self))
+    }
+}
+
+impl BusinessService {
+    pub fn stored(self) -> Box<StoredObject> {
+        Box::new(StoredObject::BusinessService(self))
+    }
+}
+
+impl Forward {
+    pub fn stored(self) -> Box<StoredObject> {
+        Box::new(StoredObject::Forward(self))
+    }
+}
+
+impl TeamChannel {
+    /// As requested: it gets its id and time when the command is decided.
+    pub fn requested(
+        name: &str,
+        channel: Channel,
+        endpoint: Endpoint,
+        handoffs: Vec<ScheduleId>,
+    ) -> Box<StoredObject> {
+        let (id, health, created_at) = (ObjectId::FIRST, ContactHealth::default(), Timestamp::EPOCH);
+        Self { id, name: name.trim().into(), channel, endpoint, handoffs, health, created_at }.stored()
+    }
+
+    pub fn stored(self) -> Box<StoredObject> {
+        Box::new(StoredObject::TeamChannel(self))
+    }
+}

@@ -1,0 +1,209 @@
+//! Applies the credential model to commands: finds a command's origin, checks what it changed about the ways to sign
+//! in, and executes revocations.
+
+use std::sync::Arc;
+
+use pd_base::kind::Kind;
+use pd_base::mutants::{self, Mutant};
+
+use super::{sign_in, token};
+use crate::access::Access;
+use crate::access::actor::Actor;
+use crate::access::credential::Origin;
+use crate::access::sign_in::{CodeKind, SignIns};
+use crate::command::{CommandOutput, Rejection};
+use crate::decide::check;
+use crate::decide::draft::{Draft, Savepoint};
+use crate::decide::paging::page;
+use crate::fact::Fact;
+use crate::id::UserId;
+use crate::notification::notice::Notice;
+use crate::query::access::destinations::{Audience, is_account_email, may_receive_codes};
+use crate::query::access::revocation::Revocation;
+use crate::state::State;
+use crate::user::{Channel, ContactMethod, User};
+
+pub(super) const SIGN_IN_AGAIN: &str =
+    "this requires a sign-in within the last 10 minutes: sign in again (`pd login`)";
+
+/// The origin of what this command creates. `None`: it comes from the server's machine or the sign-in page.
+pub(crate) fn origin(draft: &Draft, actor: Actor) -> Result<Option<Origin>, Rejection> {
+    origin_in(&draft.state, actor)
+}
+
+/// Format 6 has no place for the limits that a code or a feed inherits.
+pub(crate) fn check_limits_can_be_stored(draft: &Draft) -> Result<(), Rejection> {
+    if draft.state.has_format_7() {
+        return Ok(());
+    }
+    Err(check::invalid(
+        "expiring or role-limited tokens need a newer storage format for this: run `pd store upgrade`",
+    ))
+}
+
+fn origin_in(state: &State, actor: Actor) -> Result<Option<Origin>, Rejection> {
+    let Some(id) = actor.token else { return Ok(None) };
+    // The request was authenticated a moment ago. A command that races with a revocation must not survive it.
+    let token =
+        state.tokens.get(&id).ok_or_else(|| check::invalid("this token or session has been revoked"))?;
+    Ok(Some(Origin::of(token)))
+}
+
+/// Compares users before and after a command, so that no command can change a way to sign in unchecked.
+pub(crate) fn check_since(draft: &mut Draft, before: &Savepoint, actor: Actor) -> Result<(), Rejection> {
+    let old_state = before.state();
+    if old_state.users.ptr_eq(&draft.state.users) {
+        return Ok(());
+    }
+    let changed = draft.state.changed_objects(old_state).filter(|(kind, _)| *kind == Kind::User);
+    let users: Vec<_> =
+        changed.filter_map(|(_, id)| draft.state.users.get(&UserId::from(id)).cloned()).collect();
+    for user in users {
+        let origin = origin_in(old_state, actor)?;
+        let old = old_state.users.get(&user.id).map(|old| &**old);
+        if let Some(origin) = &origin {
+            check_account(draft, origin, old, &user)?;
+        }
+        let is_trusted = origin.is_none_or(|origin| origin.may_add_sign_in_method(user.id, draft.now));
+        record_trust(draft, old, &user, is_trusted || mutants::is(Mutant::AnyTokenAddsSignInMethod));
+        if let Some(old) = old {
+            retire_addresses(draft, old_state, old, &user, actor);
+        }
+    }
+    Ok(())
+}
+
+/// Codes sent to an account's email give a session without limits.
+fn check_account(draft: &Draft, origin: &Origin, old: Option<&User>, new: &User) -> Result<(), Rejection> {
+    let is_admin = |user: &User| user.role.access() == Access::Administer;
+    if origin.is_restricted() && is_admin(new) && !old.is_some_and(is_admin) {
+        return Err(check::invalid(format!(
+            "a token that expires cannot make {} an admin or owner: use a token without an expiry",
+            new.name
+        )));
+    }
+    let is_email_changed = old.is_some_and(|old| old.email.fingerprint != new.email.fingerprint);
+    if is_email_changed && origin.is_restricted() {
+        return Err(check::invalid(
+            "a token that expires or has a limited role cannot change the email that a user signs in with: use a token \
+             without these limits, or ask an admin",
+        ));
+    }
+    if is_email_changed && !origin.may_add_sign_in_method(new.id, draft.now) {
+        return Err(check::invalid(SIGN_IN_AGAIN));
+    }
+    Ok(())
+}
+
+fn has_address_of(user: &User, method: &ContactMethod) -> bool {
+    user.contact_method(method.id).is_some_and(|own| {
+        own.address.fingerprint == method.address.fingerprint && own.country_code == method.country_code
+    })
+}
+
+/// A new address always gets pages. It gets sign-in codes only if a trusted credential entered it.
+fn record_trust(draft: &mut Draft, old: Option<&User>, user: &User, is_trusted: bool) {
+    if !draft.state.has_format_7() {
+        return;
+    }
+    // The account's former email counts as new, because it was only trusted for being the account's.
+    let is_new = |method: &&ContactMethod| {
+        !old.is_some_and(|old| {
+            has_address_of(old, method) && is_account_email(old, method) == is_account_email(user, method)
+        })
+    };
+    sign_in::change(draft, user.id, |known| {
+        known.untrusted_methods.retain(|id| user.contact_method(*id).is_some());
+        for method in user.contact_methods.iter().filter(is_new) {
+            let is_relevant =
+                method.channel.audience() != Audience::Shared && !is_account_email(user, method);
+            // Additional email addresses are never verified.
+            if is_relevant && (!is_trusted || method.channel == Channel::Email) {
+                known.untrusted_methods.insert(method.id);
+            } else {
+                known.untrusted_methods.remove(&method.id);
+            }
+        }
+    });
+}
+
+/// Revokes the codes that went to addresses which the user no longer has, and notifies those addresses.
+fn retire_addresses(draft: &mut Draft, old_state: &State, old: &User, new: &User, actor: Actor) {
+    let retired: Vec<_> = old
+        .contact_methods
+        .iter()
+        .filter(|method| !has_address_of(new, method) && !is_account_email(old, method))
+        .filter(|method| may_receive_codes(old_state, old, method, draft.now))
+        .collect();
+    let is_email_changed = old.email.fingerprint != new.email.fingerprint;
+    if retired.is_empty() && !is_email_changed {
+        return;
+    }
+    sign_in::change(draft, new.id, |known| {
+        known.codes.retain(|code| code.used_at.is_some() || !matches!(code.kind, CodeKind::Sent(_)));
+    });
+    if !draft.state.has_format_7() {
+        return;
+    }
+    let reachable = retired
+        .into_iter()
+        .filter(|method| !method.is_oversized())
+        .filter(|method| method.channel != Channel::WebPush && method.health.opted_out_at().is_none());
+    let mut former: Vec<_> = reachable.map(page::former_contact).collect();
+    // The first user starts with a made-up address such as `root@localhost`, and is paged on the console instead.
+    let was_placeholder = !old_state.sign_ins.contains_key(&old.id)
+        && old.contact_methods.iter().all(|method| method.channel == Channel::Console);
+    if is_email_changed && !was_placeholder {
+        former.push(page::unlisted_email(&old.email));
+    }
+    for contact in former {
+        page::send_notice_to(draft, new.id, Notice::SignInAddressChanged { by: actor.user }, vec![contact]);
+    }
+}
+
+pub(crate) fn revoke_devices(
+    draft: &mut Draft,
+    actor: Actor,
+    user: UserId,
+) -> Result<CommandOutput, Rejection> {
+    let user = check::find::<User>(draft, user)?;
+    let plan = Revocation::for_lost_device(&draft.state, &user, actor.token, draft.now);
+    execute(draft, &plan)?;
+    let now = draft.now;
+    let remaining = check::find::<User>(draft, user.id)?;
+    // Pages still go to phone numbers and apps: a replacement phone usually has the same ones.
+    let on_device = remaining.contact_methods.iter().filter(|method| method.channel.spec().needs_code);
+    sign_in::change(draft, user.id, |known| {
+        known.untrusted_methods.extend(on_device.map(|method| method.id));
+        known.links_revoked_at = Some(now);
+    });
+    Ok(CommandOutput::Changed)
+}
+
+/// Deletes the user, with every credential that they have or that derives from them.
+pub(crate) fn delete_user(draft: &mut Draft, user: &User) -> Result<(), Rejection> {
+    let identity = draft.state.sign_ins.get(&user.id).and_then(|known| known.identity.clone());
+    let plan = Revocation::for_offboarding(&draft.state, user, draft.now);
+    execute(draft, &plan)?;
+    crate::decide::on_call::schedule::remove_user(draft, user.id);
+    draft.emit(Fact::UserDeleted { id: user.id });
+    let deleted =
+        SignIns { identity, deleted_email: Some(user.email.fingerprint.clone()), ..SignIns::default() };
+    if draft.state.has_format_7() && !draft.state.sign_ins.values().any(|known| **known == deleted) {
+        draft.emit(Fact::SignInsChanged { user: user.id, sign_ins: Arc::new(deleted) });
+    }
+    Ok(())
+}
+
+fn execute(draft: &mut Draft, plan: &Revocation) -> Result<(), Rejection> {
+    for token in &plan.tokens {
+        token::revoke(draft, token.id)?;
+    }
+    for (user, revoked) in &plan.codes {
+        sign_in::change(draft, *user, |known| known.codes.retain(|code| code != revoked));
+    }
+    for feed in &plan.feeds {
+        draft.emit(Fact::FeedRevoked { id: feed.id });
+    }
+    Ok(())
+}

@@ -1,0 +1,7 @@
+//! Tokens, sessions and sign-in.
+
+pub(crate) mod administrators;
+pub(crate) mod credentials;
+pub(crate) mod secrets;
+pub(crate) mod sign_in;
+pub(crate) mod token;

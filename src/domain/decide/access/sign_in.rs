@@ -1,0 +1,297 @@
+//! Commands about signing in.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+
+use super::{credentials, token};
+use crate::access::actor::Actor;
+use crate::access::credential::Origin;
+use crate::access::sign_in::{Code, CodeKind, Identity, NewSession, Proof, SignIns, WRONG_TRIES_MAX, Way};
+use crate::access::token::Scope;
+use crate::command::{CommandOutput, NewToken, NewUser, ProviderSignIn, Rejection, UserChange};
+use crate::decide::access::administrators::keeps_administrator;
+use crate::decide::check;
+use crate::decide::draft::Draft;
+use crate::decide::paging::page;
+use crate::decide::users::user;
+use crate::fact::Fact;
+use crate::id::UserId;
+use crate::notification::notice::Notice;
+use crate::notification::page::{PageContact, page_contact};
+use crate::query::access::destinations::{Audience, is_account_email, may_receive_codes};
+use crate::user::{Channel, ContactMethod, Role, User};
+
+const DAY: Duration = Duration::from_hours(24);
+/// Codes that are kept of one kind and user.
+const CODES_MAX: usize = 3;
+/// After so many unused codes in a day they go by mail: text messages cost money, and wake people.
+const TO_TELEPHONE_MAX: usize = 6;
+/// Sessions of one user; the one that was not used for longest makes room.
+const SESSIONS_MAX: usize = 20;
+
+pub(crate) fn change(draft: &mut Draft, user: UserId, change: impl FnOnce(&mut SignIns)) {
+    let old = known(draft, user);
+    let mut new = (*old).clone();
+    change(&mut new);
+    if new != *old {
+        draft.emit(Fact::SignInsChanged { user, sign_ins: Arc::new(new) });
+    }
+}
+
+fn known(draft: &Draft, user: UserId) -> Arc<SignIns> {
+    draft.state.sign_ins.get(&user).cloned().unwrap_or_default()
+}
+
+pub(crate) fn issue(
+    draft: &mut Draft,
+    actor: Actor,
+    user: UserId,
+    nonce: u64,
+    kind: CodeKind,
+) -> Result<CommandOutput, Rejection> {
+    let (user, now) = (check::find::<User>(draft, user)?, draft.now);
+    let origin = code_origin(draft, actor, user.id, kind)?;
+    let mut new = (*known(draft, user.id)).clone();
+    new.sent_to_telephone.retain(|at| now.since(*at) < DAY);
+    match kind {
+        CodeKind::Shown | CodeKind::Terminal => {}
+        CodeKind::Sent(way) if !new.may_send(way, now) => return Ok(CommandOutput::Unchanged),
+        CodeKind::Sent(way) => {
+            let may_use_phone = new.sent_to_telephone.len() < TO_TELEPHONE_MAX;
+            let contacts = code_destinations(draft, &user, way, may_use_phone);
+            if contacts.iter().any(|contact| contact.channel != Channel::Email) {
+                new.sent_to_telephone.push(now);
+            }
+            page::send_notice_to(draft, user.id, Notice::SignInCode(nonce), contacts);
+        }
+        CodeKind::Invitation(way) => {
+            new.codes.retain(|code| !matches!(code.kind, CodeKind::Invitation(_)));
+            new.invited_at = Some(now);
+            if way.is_some() {
+                let notice = Notice::Invitation { nonce, by: actor.user };
+                page::send_notice_to(draft, user.id, notice, vec![page::account_email(&user)]);
+            }
+        }
+    }
+    if new.codes.iter().filter(|code| code.kind == kind).count() >= CODES_MAX {
+        let oldest = new.codes.iter().enumerate().filter(|(_, code)| code.kind == kind);
+        let oldest = oldest.min_by_key(|(_, code)| code.used_at.is_none() && code.expires_at() > now);
+        if let Some((index, _)) = oldest {
+            new.codes.remove(index);
+        }
+    }
+    new.codes.push(Code { nonce, kind, created_at: now, wrong_tries: 0, used_at: None, origin });
+    change(draft, user.id, |known| *known = new);
+    Ok(CommandOutput::Changed)
+}
+
+/// The origin to store with a new code.
+fn code_origin(
+    draft: &Draft,
+    actor: Actor,
+    user: UserId,
+    kind: CodeKind,
+) -> Result<Option<Origin>, Rejection> {
+    let Some(mut origin) = credentials::origin(draft, actor)? else { return Ok(None) };
+    if kind == CodeKind::Terminal && origin.is_stale(draft.now) {
+        return Err(check::invalid(credentials::SIGN_IN_AGAIN));
+    }
+    if origin.is_restricted() && kind != CodeKind::Invitation(Some(Way::Mail)) {
+        credentials::check_limits_can_be_stored(draft)?;
+    }
+    // For somebody else, using the code is a sign-in of their own. A new colleague needs that to add a phone.
+    if origin.user != Some(user) {
+        origin.signed_in_at = None;
+    }
+    Ok(draft.state.has_format_7().then_some(origin))
+}
+
+/// Where a code that was requested on the sign-in page is sent. The account's email is the fallback.
+fn code_destinations(draft: &Draft, user: &User, way: Way, may_use_phone: bool) -> Vec<PageContact> {
+    let is_allowed = |method: &&ContactMethod| may_receive_codes(&draft.state, user, method, draft.now);
+    let emails: Vec<_> =
+        user.contact_methods.iter().filter(|method| method.channel == Channel::Email).collect();
+    let mut methods = Vec::new();
+    if may_use_phone && (way == Way::Telephone || emails.is_empty()) {
+        methods.extend(page::telephone_methods(user).into_iter().filter(is_allowed));
+    }
+    let reaches_phone = methods.iter().any(|method| method.channel.audience() == Audience::Private);
+    if way == Way::Telephone && reaches_phone {
+        return methods.into_iter().map(page_contact).collect();
+    }
+    // Earlier releases sent codes to another address in this case, and it may be the only one that the user reads.
+    if !emails.iter().any(|method| is_account_email(user, method)) {
+        methods.extend(emails.into_iter().find(is_allowed));
+    }
+    methods.into_iter().map(page_contact).chain([page::account_email(user)]).collect()
+}
+
+/// A wrong code is a try at each that could be typed.
+pub(crate) fn count_wrong(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
+    let (now, mut is_told) = (draft.now, false);
+    change(draft, user, |known| {
+        for code in known.codes.iter_mut().filter(|code| code.check(Proof::Typed, now).is_ok()) {
+            code.wrong_tries += 1;
+            is_told |=
+                code.wrong_tries == WRONG_TRIES_MAX && known.warned_at.is_none_or(|at| now.since(at) >= DAY);
+        }
+        known.warned_at = if is_told { Some(now) } else { known.warned_at };
+    });
+    if is_told {
+        page::notify(draft, user, Notice::CodeGuessed);
+    }
+    Ok(CommandOutput::Changed)
+}
+
+pub(crate) fn by_code(
+    draft: &mut Draft,
+    user: UserId,
+    nonce: u64,
+    proof: Proof,
+    session: &NewSession,
+) -> Result<CommandOutput, Rejection> {
+    let now = draft.now;
+    let code = *known(draft, user)
+        .check(nonce, proof, now)
+        .map_err(|refusal| check::invalid(refusal.to_string()))?;
+    change(draft, user, |known| {
+        known.sent_to_telephone.clear();
+        known.codes.iter_mut().filter(|code| code.nonce == nonce).for_each(|code| code.used_at = Some(now));
+    });
+    start_session(draft, user, session, code.session_origin(), None)
+}
+
+pub(crate) fn by_provider(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<CommandOutput, Rejection> {
+    let existed = draft.state.users.clone();
+    let user = whose(draft, vouched)?;
+    let is_new_link = !vouched.identity.is_linked_in(&known(draft, user));
+    change(draft, user, |known| known.identity = Some(vouched.identity.clone()));
+    if is_new_link && existed.contains_key(&user) && draft.state.has_format_7() {
+        let owner = check::find::<User>(draft, user)?;
+        page::send_notice_to(draft, user, Notice::SsoLinked, vec![page::account_email(&owner)]);
+    }
+    if let Some(role) = vouched.role
+        && check::find::<User>(draft, user)?.role != Role::Owner
+    {
+        let before = draft.savepoint();
+        user::update(draft, user, &UserChange { role: Some(role), ..UserChange::default() })?;
+        if keeps_administrator(before.state(), &draft.state, draft.now).is_err() {
+            draft.roll_back(before);
+        }
+    }
+    let authenticated_at =
+        vouched.authenticated_at.filter(|at| *at < draft.now && draft.state.has_format_7());
+    start_session(draft, user, &vouched.session, None, authenticated_at)
+}
+
+pub(crate) fn unlink(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
+    let user = check::find::<User>(draft, user)?;
+    if known(draft, user.id).identity.is_none() {
+        return Err(check::invalid(format!("{} has no linked SSO account", user.name)));
+    }
+    change(draft, user.id, |known| known.identity = None);
+    Ok(CommandOutput::Changed)
+}
+
+/// An address counts only the first time: providers give addresses to other people later.
+fn whose(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<UserId, Rejection> {
+    const CURE: &str = "sign in with a code and link the account from the Me page";
+    match (vouched.identity.linked_user(&draft.state), vouched.connects) {
+        (Some(one), Some(other)) if one != other => {
+            return Err(check::invalid("that account is linked to another user"));
+        }
+        (Some(user), _) => return Ok(user),
+        (None, Some(user)) => return check_linking_session(draft, user, &vouched.session).map(|()| user),
+        (None, None) => {}
+    }
+    let Some(person) = &vouched.person else {
+        let setting = "an admin can set `trust_email` in [oidc]";
+        return Err(check::invalid(format!(
+            "the identity provider did not return a verified email address for this account: {CURE}, or {setting}"
+        )));
+    };
+    match (draft.state.users.with_unique_key(&person.email.fingerprint).map(|user| user.id), vouched.role) {
+        (Some(user), _)
+            if known(draft, user)
+                .identity
+                .as_ref()
+                .is_some_and(|it| it.issuer == vouched.identity.issuer) =>
+        {
+            Err(check::invalid(format!(
+                "the user with this email address is linked to another account: {CURE}"
+            )))
+        }
+        (Some(user), _) => Ok(user),
+        (None, _) if was_deleted(draft, &vouched.identity, person) => {
+            Err(check::invalid("this user was removed from pd: ask an admin for an invitation"))
+        }
+        (None, Some(role)) => user::create(draft, &NewUser { role, ..person.clone() }),
+        (None, None) => {
+            Err(check::invalid("no user found with this email address: ask an admin for an invitation"))
+        }
+    }
+}
+
+/// Linking an account gives lasting access, so the browser's current session must be allowed to grant that.
+fn check_linking_session(draft: &Draft, user: UserId, session: &NewSession) -> Result<(), Rejection> {
+    let current =
+        session.replaces.and_then(|id| draft.state.tokens.get(&id)).filter(|token| token.user == Some(user));
+    if current.is_some_and(|token| Origin::of(token).may_add_sign_in_method(user, draft.now)) {
+        return Ok(());
+    }
+    Err(check::invalid(
+        "this session cannot link an SSO account: sign in with a code sent to your email first",
+    ))
+}
+
+fn was_deleted(draft: &Draft, identity: &Identity, person: &NewUser) -> bool {
+    draft.state.sign_ins.values().any(|known| {
+        let email = known.deleted_email.as_ref();
+        email.is_some_and(|email| *email == person.email.fingerprint || identity.is_linked_in(known))
+    })
+}
+
+/// Revokes the user's expired sessions, and the least recently used ones beyond the limit.
+fn make_room_for_session(draft: &mut Draft, user: UserId) -> Result<(), Rejection> {
+    let (state, now) = (&draft.state, draft.now);
+    let sessions = state.tokens.referrers(user).filter(|token| token.session.is_some());
+    let mut sessions: Vec<_> =
+        sessions.map(|token| (token.is_valid(state, now), token.last_use(state), token.id)).collect();
+    sessions.sort();
+    let surplus = (sessions.len() + 1).saturating_sub(SESSIONS_MAX);
+    let methods_before = check::find::<User>(draft, user)?.contact_methods.len();
+    for (index, (is_valid, _, id)) in sessions.into_iter().enumerate() {
+        if index < surplus || !is_valid {
+            token::revoke(draft, id)?;
+        }
+    }
+    let has_lost_push = check::find::<User>(draft, user)?.contact_methods.len() < methods_before;
+    if has_lost_push && draft.state.has_format_7() {
+        page::notify(draft, user, Notice::PushRemoved);
+    }
+    Ok(())
+}
+
+fn start_session(
+    draft: &mut Draft,
+    user: UserId,
+    session: &NewSession,
+    origin: Option<Origin>,
+    authenticated_at: Option<Timestamp>,
+) -> Result<CommandOutput, Rejection> {
+    let mut device = None;
+    if let Some(old) = session.replaces.filter(|id| draft.state.tokens.contains_key(id)) {
+        change(draft, user, |known| device = known.devices.remove(&old));
+        token::revoke(draft, old)?;
+    }
+    make_room_for_session(draft, user)?;
+    let NewSession { kind, sha256, label, .. } = session.clone();
+    let new = NewToken { sha256, user: Some(user), scope: Scope::Full, role: None, label, expires_at: None };
+    let issued = token::issue(draft, &new, Some(token::SessionStart { kind, authenticated_at }), origin)?;
+    if let (CommandOutput::Object(id), Some(device)) = (&issued, device) {
+        change(draft, user, |known| _ = known.devices.insert((*id).into(), device));
+    }
+    Ok(issued)
+}

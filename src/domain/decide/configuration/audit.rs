@@ -1,0 +1,167 @@
+//! Audit records: how the configuration differs after a command.
+
+use std::sync::Arc;
+
+use imbl::ordmap::DiffItem;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use serde_json::{Map, Value};
+
+use crate::command::{Command, Operation};
+use crate::decide::draft::{Draft, Savepoint};
+use crate::event::rule::RuleScope;
+use crate::fact::Fact;
+use crate::id::{MaintenanceWindowId, ObjectId};
+use crate::state::State;
+use crate::system::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
+
+/// Fields that are secret or carry no information.
+const OMITTED_FIELDS: [&str; 8] = ["id", "key", "sha256", "created_at", "beat", "read_at", "pings", "origin"];
+
+/// What a record is about.
+#[derive(Clone, Copy, Debug)]
+enum Subject {
+    Object(Kind, ObjectId),
+    Rules(RuleScope),
+    Links,
+    LastResort,
+}
+
+/// Records what the command changed since the savepoint, except for the bootstrap.
+pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
+    if matches!(command.operation, Operation::Bootstrap(_)) {
+        return;
+    }
+    let old = before.state();
+    let token = command.actor.token.and_then(|id| old.tokens.get(&id));
+    let made_by = token
+        .filter(|token| old.has_format_8() && (token.user.is_none() || token.user != command.actor.user))
+        .map(|token| token.user.map_or(token.id.object_id(), |user| user.object_id()));
+    for subject in changed_subjects(old, &draft.state) {
+        let Some((action, fields)) = diff(subject, old, &draft.state) else { continue };
+        if action == AuditAction::Delete && is_expired(subject, old, draft.now) {
+            continue;
+        }
+        let (kind, object) = subject.kind_and_id();
+        let name = subject.name(&draft.state).or_else(|| subject.name(old)).unwrap_or_default();
+        let number = draft.state.audit_total + 1;
+        let (at, actor, kind) = (draft.now, command.actor, kind.into());
+        let change = Change { number, at, actor, made_by, action, kind, object, name, fields };
+        draft.emit(Fact::Audited(Box::new(change)));
+    }
+}
+
+fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
+    let objects = new.changed_objects(old).map(|(kind, id)| Subject::Object(kind, id));
+    let mut changed: Vec<Subject> = objects.collect();
+    changed.extend(old.rules.diff(&new.rules).map(|change| match change {
+        DiffItem::Add(scope, _) | DiffItem::Update { new: (scope, _), .. } => Subject::Rules(*scope),
+        DiffItem::Remove(scope, _) => Subject::Rules(*scope),
+    }));
+    changed.extend((old.links_revoked_at != new.links_revoked_at).then_some(Subject::Links));
+    changed.extend((old.last_resort() != new.last_resort()).then_some(Subject::LastResort));
+    changed
+}
+
+/// Whether it is a past maintenance window: nobody can delete these, but a new one may take their place.
+fn is_expired(subject: Subject, state: &State, now: Timestamp) -> bool {
+    let Subject::Object(Kind::Window, id) = subject else { return false };
+    state.windows.get(&MaintenanceWindowId::from(id)).is_some_and(|window| window.is_past(now))
+}
+
+impl Subject {
+    fn kind_and_id(self) -> (&'static str, Option<ObjectId>) {
+        match self {
+            Self::Object(kind, id) => (kind.names().singular, Some(id)),
+            Self::Rules(RuleScope::Global) => (Kind::EventRule.names().plural, None),
+            Self::Rules(RuleScope::Service(id)) => (Kind::EventRule.names().plural, Some(id.object_id())),
+            Self::Links => ("page_links", None),
+            Self::LastResort => ("last_resort", None),
+        }
+    }
+
+    fn name(self, state: &State) -> Option<Arc<str>> {
+        let name = |kind, id| state.object(kind, id).map(|object| object.name().into());
+        match self {
+            Self::Object(kind, id) => name(kind, id),
+            Self::Rules(RuleScope::Global) => Some("global".into()),
+            Self::Rules(RuleScope::Service(id)) => name(Kind::Service, id.object_id()),
+            Self::Links => Some("incident page links".into()),
+            Self::LastResort => Some("last resort".into()),
+        }
+    }
+
+    fn to_json(self, state: &State) -> Option<Value> {
+        match self {
+            Self::Object(kind, id) => state.object(kind, id).map(|object| object.to_json()),
+            Self::Rules(scope) => {
+                let rules = state.rules.get(&scope)?;
+                Some(serde_json::json!({ "event_rules": serde_json::to_value(&**rules).ok()? }))
+            }
+            Self::Links => {
+                let at = Some(state.links_revoked_at).filter(|at| *at != Timestamp::EPOCH);
+                Some(serde_json::json!({ "revoked_at": at.map(Timestamp::to_iso) }))
+            }
+            Self::LastResort => Some(serde_json::json!({ "user": state.last_resort() })),
+        }
+    }
+}
+
+/// `None`: no recorded field changed.
+fn diff(subject: Subject, old: &State, new: &State) -> Option<(AuditAction, Vec<Field>)> {
+    let (before, after) = (subject.to_json(old), subject.to_json(new));
+    let action = match (&before, &after) {
+        (None, None) => return None,
+        (None, Some(_)) => AuditAction::Create,
+        (Some(_), None) => AuditAction::Delete,
+        (Some(_), Some(_)) => AuditAction::Update,
+    };
+    let parts = |value: Option<Value>| match value {
+        Some(Value::Object(parts)) => parts,
+        _ => Map::new(),
+    };
+    let (before, after) = (parts(before), parts(after));
+    let mut names: Vec<&String> = before.keys().chain(after.keys()).collect();
+    names.sort_unstable();
+    names.dedup();
+    let mut fields = Vec::new();
+    for name in names.into_iter().filter(|name| !OMITTED_FIELDS.contains(&name.as_str())) {
+        let (was, is) = (before.get(name), after.get(name));
+        if was != is {
+            let side = |value: Option<&Value>| value.filter(|it| !it.is_null()).map(display_text);
+            fields.push(Field { name: name.as_str().into(), before: side(was), after: side(is) });
+        }
+    }
+    (action != AuditAction::Update || !fields.is_empty()).then_some((action, fields))
+}
+
+fn display_text(value: &Value) -> Arc<str> {
+    let text = match redact(value.clone()) {
+        Value::String(text) => text,
+        other => other.to_string(),
+    };
+    match text.char_indices().nth(VALUE_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]).into(),
+        None => text.into(),
+    }
+}
+
+/// Redacts sealed values and routing keys.
+fn redact(value: Value) -> Value {
+    match value {
+        Value::Object(parts) if parts.contains_key("fingerprint") && parts.contains_key("text") => {
+            Value::String("(sealed)".to_owned())
+        }
+        Value::Object(parts) => {
+            let has_url = parts.contains_key("address") && parts.contains_key("time_zone");
+            let part = |(name, value): (String, Value)| {
+                let is_key = name == "routing_key" || (name == "key" && has_url);
+                let value = if is_key { "(key)".into() } else { redact(value) };
+                (name, value)
+            };
+            Value::Object(parts.into_iter().map(part).collect())
+        }
+        Value::Array(items) => items.into_iter().map(redact).collect(),
+        other => other,
+    }
+}

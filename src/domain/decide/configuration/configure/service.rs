@@ -1,0 +1,96 @@
+//! Applies a desired service with its integrations and event rules.
+
+use super::{by_name, id_of};
+use crate::command::desired::{DesiredIntegration, DesiredRule, DesiredService};
+use crate::command::{NewIntegration, Rejection, ServiceChange};
+use crate::decide::check;
+use crate::decide::draft::Draft;
+use crate::decide::events::rule_commands as event_rules;
+use crate::decide::services::{integration, service};
+use crate::event::rule::{Actions, Rule, RuleScope};
+use crate::id::{IntegrationId, ServiceId};
+use crate::on_call::policy::EscalationPolicy;
+use crate::service::Service;
+
+pub(super) fn apply(draft: &mut Draft, wanted: &DesiredService) -> Result<(), Rejection> {
+    let known = by_name::<Service>(draft, &wanted.name).map(|it| it.id);
+    let change = ServiceChange {
+        name: Some(wanted.name.clone()),
+        escalation_policy: Some(id_of::<EscalationPolicy>(
+            draft,
+            &wanted.escalation_policy,
+            "escalation_policy",
+        )?),
+        ..wanted.change.clone()
+    };
+    let id = match known {
+        Some(id) => service::update(draft, id, &change).map(|_| id)?,
+        None => ServiceId::from(service::create(draft, &change)?),
+    };
+    let mut taken = Vec::new();
+    for (index, it) in wanted.integrations.iter().flatten().enumerate() {
+        let path = format!("integrations[{index}]");
+        taken.push(apply_integration(draft, id, it, &taken, &path)?);
+    }
+    match &wanted.rules {
+        Some(wanted) => apply_rules(draft, RuleScope::Service(id), wanted),
+        None => Ok(()),
+    }
+}
+
+fn apply_integration(
+    draft: &mut Draft,
+    id: ServiceId,
+    wanted: &DesiredIntegration,
+    taken: &[IntegrationId],
+    path: &str,
+) -> Result<IntegrationId, Rejection> {
+    let service = check::find::<Service>(draft, id)?;
+    let owner = draft.state.routing_keys.get(&wanted.routing_key).copied();
+    let known = match owner {
+        Some((service, it)) if service == id => Some(it),
+        Some((other, _)) => {
+            let name = draft.state.services.get(&other).map(|it| it.name.to_string()).unwrap_or_default();
+            return Err(check::invalid(format!(
+                "{path}.key: already used by service `{name}`: remove that integration first, or use another key"
+            )));
+        }
+        None if wanted.drawn => service
+            .integrations
+            .iter()
+            .find(|it| !taken.contains(&it.id) && check::same_name(&it.name, &wanted.name))
+            .map(|it| it.id),
+        None => None,
+    };
+    if let Some(known) = known {
+        integration::update(draft, id, known, Some(&wanted.name), &wanted.setup)?;
+        if let Some(vendor) = wanted.vendor {
+            integration::set_vendor(draft, id, known, vendor)?;
+        }
+        return Ok(known);
+    }
+    let made = IntegrationId::from(check::next_object_id(draft)?);
+    let new = NewIntegration {
+        name: wanted.name.clone(),
+        kind: wanted.kind.clone(),
+        routing_key: wanted.routing_key,
+        vendor: wanted.vendor,
+        setup: wanted.setup.clone(),
+    };
+    integration::create(draft, id, &new)?;
+    Ok(made)
+}
+
+pub(super) fn apply_rules(
+    draft: &mut Draft,
+    scope: RuleScope,
+    wanted: &[DesiredRule],
+) -> Result<(), Rejection> {
+    let rule = |(index, it): (usize, &DesiredRule)| {
+        let path = format!("event_rules[{index}].route");
+        let route = it.route.as_ref().map(|name| id_of::<Service>(draft, name, &path)).transpose()?;
+        Ok(Rule { actions: Actions { route, ..it.rule.actions.clone() }, ..it.rule.clone() })
+    };
+    let rules: Vec<Rule> = wanted.iter().enumerate().map(rule).collect::<Result<_, Rejection>>()?;
+    event_rules::set(draft, scope, &rules).map(|_| ())
+}

@@ -1,0 +1,31 @@
+//! Applies a desired team. Schedules and policies refer to their teams, not the other way round.
+
+use super::user_id;
+use crate::command::Rejection;
+use crate::command::desired::{DesiredMember, DesiredTeam};
+use crate::decide::draft::Draft;
+use crate::decide::users::team;
+use crate::user::team::{Member, Team, TeamChange};
+
+pub(super) fn apply(draft: &mut Draft, wanted: &DesiredTeam) -> Result<(), Rejection> {
+    let known = super::by_name::<Team>(draft, &wanted.name).map(|it| it.id);
+    let member = |(n, it): (usize, &DesiredMember)| {
+        let user = user_id(draft, &it.user, &format!("members[{n}].user"))?;
+        Ok(Member { user, role: it.role })
+    };
+    let members = wanted.members.as_ref().map(|all| all.iter().enumerate().map(member).collect());
+    let members: Option<Vec<Member>> = members.transpose()?;
+    let change = TeamChange {
+        name: Some(wanted.name.clone()),
+        description: Some(wanted.description.clone()),
+        test_before_shift: Some(wanted.test_before_shift),
+        ..TeamChange::default()
+    };
+    team::create_or_update(draft, known, &change, members.as_deref())
+}
+
+pub(super) fn apply_parent(draft: &mut Draft, name: &str, parent: Option<&str>) -> Result<(), Rejection> {
+    let id = super::id_of::<Team>(draft, name, "name")?;
+    let parent = parent.map(|parent| super::id_of::<Team>(draft, parent, "parent")).transpose()?;
+    team::update(draft, id, &TeamChange { parent: Some(parent), ..TeamChange::default() }).map(drop)
+}

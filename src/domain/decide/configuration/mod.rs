@@ -1,0 +1,6 @@
+//! Configuration as code, generic objects, and the audit log.
+
+pub(crate) mod audit;
+pub(crate) mod configure;
+pub(crate) mod object;
+pub(crate) mod tag;

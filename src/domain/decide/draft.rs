@@ -1,0 +1,308 @@
+//! The working copy of a decision: the state, the facts so far, and what is decided at the end of the batch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use super::Decision;
+use crate::event::rule::{RuleCount, RuleRef};
+use crate::event::unapplied::{ListKey, Reason, SUMMARY_CHARS_MAX, UNAPPLIED_MAX, Unapplied};
+use crate::event::{Event, EventAddress, ellipsis};
+use crate::evolve::evolve;
+use crate::fact::Fact;
+use crate::format;
+use crate::id::{AlertPosition, IncidentNumber, IntegrationId, ObjectId, UserId};
+use crate::incident::{Incident, PageId};
+use crate::notification::purpose::Purpose;
+use crate::query::forwarding::queued_by;
+use crate::state::State;
+use crate::system::budget::{Budget, Metered};
+
+pub(crate) struct Draft {
+    pub(super) now: Timestamp,
+    pub(super) state: State,
+    pub(super) budget: Budget,
+    facts: Vec<Fact>,
+    /// Incidents to page for at the end of the batch, if they are still triggered, and why.
+    pending_pages: BTreeMap<IncidentNumber, Purpose>,
+    /// Repeats of open alerts that are not yet facts.
+    repeats: BTreeMap<(IncidentNumber, u32), Repeats>,
+    /// Drops and failures of event rules that are not yet facts.
+    rule_counts: BTreeMap<RuleRef, RuleCount>,
+    /// Events without an effect that are not yet facts.
+    unapplied: BTreeMap<ListKey, Vec<Unapplied>>,
+}
+
+struct Repeats {
+    count: u64,
+    first_at: Timestamp,
+    last_at: Timestamp,
+    latest: EventAddress,
+}
+
+/// The state to roll back to when a command is rejected half-way.
+#[derive(Clone)]
+pub(crate) struct Savepoint {
+    state: State,
+    facts: usize,
+    pending_pages: BTreeMap<IncidentNumber, Purpose>,
+}
+
+impl Savepoint {
+    pub(super) fn state(&self) -> &State {
+        &self.state
+    }
+}
+
+impl Draft {
+    /// Starts a decision. Legacy data is migrated first, so no rule has to handle it.
+    pub(super) fn new(state: &State, now: Timestamp) -> Self {
+        let mut draft = Self {
+            now,
+            state: state.clone(),
+            budget: Budget::FULL,
+            facts: Vec::new(),
+            pending_pages: BTreeMap::new(),
+            repeats: BTreeMap::new(),
+            rule_counts: BTreeMap::new(),
+            unapplied: BTreeMap::new(),
+        };
+        if state.needs_migration() {
+            draft.emit(Fact::FormatEnabled { format: format::PREVIOUS, at: now });
+        }
+        draft
+    }
+
+    /// `format` is 7 or later: an older server may ask for its own newest format.
+    pub(super) fn enable_format(&mut self, format: u16) {
+        self.emit(Fact::FormatEnabled { format, at: self.now });
+        let fence =
+            if self.state.has_format_8() { Fact::RequiresFormat8 {} } else { Fact::RequiresFormat7 {} };
+        self.emit(fence);
+        // A backup in an older format was restored without this.
+        if self.state.epoch() > 0 {
+            self.shift_incident_ids();
+        }
+    }
+
+    /// Gives later incidents ids that no incident lost in a restore has had.
+    pub(super) fn shift_incident_ids(&mut self) {
+        if let Some(account) = self.state.account.as_ref().filter(|_| self.state.has_format_8()) {
+            let shift = account.long_ids().next_shift(self.next_incident_number(), self.now);
+            self.emit(Fact::IncidentIdsShifted(shift));
+        }
+    }
+
+    pub(super) fn finish(self) -> Decision {
+        Decision { facts: self.facts, state: self.state }
+    }
+
+    /// The facts so far.
+    pub(super) fn facts(&self) -> &[Fact] {
+        &self.facts
+    }
+
+    /// Records a fact and applies it to the state, after what is forwarded because of it.
+    pub(super) fn emit(&mut self, fact: Fact) {
+        for (forwards, event) in queued_by(&self.state, &fact) {
+            self.emit(Fact::ForwardQueued { forwards, event });
+        }
+        evolve(&mut self.state, &fact);
+        self.facts.push(fact);
+    }
+
+    /// The incident, if it is not archived.
+    pub(super) fn incident(&self, number: IncidentNumber) -> Option<&Arc<Incident>> {
+        self.state.incidents.get(&number)
+    }
+
+    /// The incident, if it is open.
+    pub(super) fn open_incident(&self, number: IncidentNumber) -> Option<&Arc<Incident>> {
+        self.incident(number).filter(|incident| incident.is_open())
+    }
+
+    pub(super) fn next_incident_number(&self) -> IncidentNumber {
+        IncidentNumber::new(self.state.incidents_total + 1)
+    }
+
+    /// Ids for the next configuration objects, in order. Emit the facts that create them before the next call.
+    pub(super) fn next_object_ids(&self) -> impl Iterator<Item = ObjectId> + use<> {
+        let key = self.state.account.as_ref().map(|account| account.id_key);
+        (self.state.objects_total..).map_while(move |n| key.map(|key| key.object_id(n)))
+    }
+
+    pub(super) fn next_page_id(&self) -> PageId {
+        PageId::new(self.state.epoch(), self.state.pages_total + 1)
+    }
+
+    /// Pages the incident's assignees at the end of the batch. `Purpose::Triggered` wins over later purposes, since it
+    /// is the first that they hear of the incident.
+    pub(super) fn page_later(&mut self, number: IncidentNumber, purpose: Purpose) {
+        let known = self.pending_pages.entry(number).or_insert(purpose);
+        if !known.is_triggered() {
+            *known = purpose;
+        }
+    }
+
+    /// Cancels the page at the end of the batch, because the escalation has ended.
+    pub(super) fn cancel_page(&mut self, number: IncidentNumber) {
+        self.pending_pages.remove(&number);
+    }
+
+    pub(super) fn take_pending_pages(&mut self) -> BTreeMap<IncidentNumber, Purpose> {
+        std::mem::take(&mut self.pending_pages)
+    }
+
+    /// Counts one more trigger of an open alert.
+    pub(super) fn count_repeat(
+        &mut self,
+        number: IncidentNumber,
+        alert: u32,
+        at: Timestamp,
+        address: EventAddress,
+    ) {
+        let known = self.incident(number).and_then(|incident| incident.alerts.get(alert as usize));
+        // A trigger that is read late, because its door's journal was unavailable, is not the latest.
+        let (last_at, latest) = known.map_or((at, address), |alert| (alert.latest_at, alert.latest));
+        let fresh = Repeats { count: 0, first_at: at, last_at, latest };
+        let repeats = self.repeats.entry((number, alert)).or_insert(fresh);
+        repeats.count += 1;
+        if at >= repeats.last_at {
+            (repeats.last_at, repeats.latest) = (at, address);
+        }
+    }
+
+    /// Where and when the alert's latest trigger was accepted, including repeats that are not yet facts.
+    pub(super) fn latest_trigger(&self, alert: AlertPosition) -> Option<(EventAddress, Timestamp)> {
+        match self.repeats.get(&(alert.number, alert.index)) {
+            Some(repeats) => Some((repeats.latest, repeats.last_at)),
+            None => self.state.alert(alert).map(|(_, alert)| (alert.latest, alert.latest_at)),
+        }
+    }
+
+    /// Emits the counted repeats of an incident. Call this before any other fact about it.
+    pub(super) fn flush_repeats(&mut self, number: IncidentNumber) {
+        while let Some((key, _)) = self.repeats.range((number, 0)..=(number, u32::MAX)).next() {
+            let key = *key;
+            if let Some(repeats) = self.repeats.remove(&key) {
+                self.emit(repeats.into_fact(key));
+            }
+        }
+    }
+
+    /// Emits all counted repeats, the drops and failures of event rules, and the events without an effect.
+    pub(super) fn flush(&mut self) {
+        for (key, repeats) in std::mem::take(&mut self.repeats) {
+            self.emit(repeats.into_fact(key));
+        }
+        for (rule, more) in std::mem::take(&mut self.rule_counts) {
+            self.emit(Fact::RuleCounted { rule, more });
+        }
+        for ((integration, _), events) in std::mem::take(&mut self.unapplied) {
+            // A command of this batch may have deleted it.
+            if self.state.integration(integration).is_some() {
+                self.emit(Fact::EventsUnapplied(events.into_iter().map(Arc::new).collect()));
+            }
+        }
+    }
+
+    /// Records why an event has no effect.
+    pub(super) fn leave_unapplied(&mut self, integration: IntegrationId, event: &Event, reason: Reason) {
+        let given = event.directions.as_deref();
+        if given.is_some_and(|it| it.is_implied) {
+            return;
+        }
+        let list = self.unapplied.entry((integration, (&reason).into())).or_default();
+        if let Some(last) = list.get_mut(UNAPPLIED_MAX - 1) {
+            last.more += 1;
+            return;
+        }
+        let about = given.and_then(|it| it.ignored.as_ref()).map(|it| &it.about);
+        let summary = about.or(event.digest.as_ref().map(|it| &it.summary));
+        list.push(Unapplied {
+            integration,
+            address: event.address,
+            accepted_at: event.accepted_at,
+            action: event.action,
+            dedup_key: event.dedup_key.clone(),
+            summary: summary.map(|it| ellipsis(it, SUMMARY_CHARS_MAX)),
+            reason,
+            more: 0,
+        });
+    }
+
+    /// Counts a drop or a failure of an event rule.
+    pub(super) fn count_rule(&mut self, rule: RuleRef, more: RuleCount) {
+        self.rule_counts.entry(rule).or_default().add(more);
+    }
+
+    pub(super) fn savepoint(&self) -> Savepoint {
+        Savepoint {
+            state: self.state.clone(),
+            facts: self.facts.len(),
+            pending_pages: self.pending_pages.clone(),
+        }
+    }
+
+    /// Undoes everything since the savepoint.
+    pub(super) fn roll_back(&mut self, to: Savepoint) {
+        self.state = to.state;
+        self.facts.truncate(to.facts);
+        self.pending_pages = to.pending_pages;
+    }
+
+    /// Inserts a fact before everything since the savepoint. Only for facts that change nothing but the last action of
+    /// this user.
+    pub(super) fn emit_before(&mut self, checkpoint: &Savepoint, user: UserId, fact: Fact) {
+        let mut then = checkpoint.state.clone();
+        evolve(&mut then, &fact);
+        self.state.last_actions.extend(then.last_actions.remove_with_key(&user));
+        self.facts.insert(checkpoint.facts, fact);
+    }
+
+    /// Inserts a fact before everything since the savepoint, and applies all of them again.
+    pub(super) fn emit_first(&mut self, checkpoint: &Savepoint, fact: Fact) {
+        self.facts.insert(checkpoint.facts, fact);
+        self.state = checkpoint.state.clone();
+        for fact in &self.facts[checkpoint.facts..] {
+            evolve(&mut self.state, fact);
+        }
+    }
+
+    pub(super) fn incident_changed_since(&self, checkpoint: &Savepoint, number: IncidentNumber) -> bool {
+        let revision = |state: &State| state.incidents.get(&number).map(|incident| incident.revision);
+        revision(&self.state) != revision(&checkpoint.state)
+    }
+
+    /// Keeps only the last `TeamSet` of each team since the savepoint: each holds the whole team, and one command may
+    /// change a team many times.
+    pub(super) fn merge_team_facts(&mut self, since: &Savepoint) {
+        let mut seen = BTreeSet::new();
+        let facts = self.facts.split_off(since.facts);
+        let is_last = |fact: &Fact| {
+            let Fact::TeamSet(team) = fact else { return true };
+            seen.insert(team.id)
+        };
+        let mut kept: Vec<Fact> = facts.into_iter().rev().filter(is_last).collect();
+        kept.reverse();
+        self.facts.append(&mut kept);
+    }
+
+    pub(super) fn changed_since(&self, checkpoint: &Savepoint) -> bool {
+        self.facts.len() > checkpoint.facts
+    }
+}
+
+impl Metered for Draft {
+    fn cost(&self) -> usize {
+        self.facts.len()
+    }
+}
+
+impl Repeats {
+    fn into_fact(self, (number, alert): (IncidentNumber, u32)) -> Fact {
+        let Self { count, first_at, last_at, latest } = self;
+        Fact::AlertRepeated { number, alert, count, first_at, last_at, latest }
+    }
+}

@@ -1,0 +1,40 @@
+//! What a sender changes about an alert: by the same rules as the commands of users.
+
+use crate::access::actor::Agent;
+use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
+use crate::decide::draft::Draft;
+use crate::decide::incidents::{incident, responders, snooze};
+use crate::event::EventAddress;
+use crate::event::directions::AlertUpdate;
+use crate::fact::Fact;
+use crate::id::AlertPosition;
+
+/// Each of these rules checks before it emits, so a rejection leaves nothing to roll back.
+pub(crate) fn update_alert(
+    draft: &mut Draft,
+    by: Agent,
+    alert: AlertPosition,
+    update: &AlertUpdate,
+    address: EventAddress,
+) -> Result<CommandOutput, Rejection> {
+    let (number, at) = (alert.number, draft.now);
+    let mut change = IncidentChange::of(number);
+    draft.flush_repeats(number);
+    match update {
+        AlertUpdate::Note => {}
+        AlertUpdate::Details => draft.emit(Fact::AlertEdited { number, alert: alert.index, address, at }),
+        AlertUpdate::Snooze(until) => return snooze::snooze(draft, by, &[number], until.since(at), false),
+        AlertUpdate::RequestResponders(asked) => {
+            return responders::request(draft, by, number, &"".into(), &asked.users, &asked.policies);
+        }
+        AlertUpdate::Unacknowledge => change.status = Some(StatusChange::Triggered),
+        AlertUpdate::Reassign(to) => match to.policies.first() {
+            Some(policy) => change.policy = Some(*policy),
+            None => change.assignees = Some(to.users.clone()),
+        },
+        AlertUpdate::Priority(priority) => change.priority = Some(Some(*priority)),
+        // The first alert gives an incident its title.
+        AlertUpdate::Title(title) => change.title = (alert.index == 0).then(|| title.clone()),
+    }
+    incident::update(draft, by, &[change])
+}

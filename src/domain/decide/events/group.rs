@@ -1,0 +1,76 @@
+//! Grouping: which open incident of its service an alert joins.
+
+use std::sync::Arc;
+
+use data_encoding::HEXLOWER;
+use pd_base::time::Timestamp;
+use sha2::{Digest as _, Sha256};
+
+use crate::decide::draft::Draft;
+use crate::event::expression::Fields;
+use crate::id::IncidentNumber;
+use crate::incident::Incident;
+use crate::service::{Grouping, Service};
+
+/// Maximum number of alerts in an incident; a further one opens a new incident.
+pub(crate) const ALERTS_MAX: usize = 1_000;
+
+/// Keys that an alert shares with others; empty if it is not grouped.
+pub(super) fn keys(grouping: &Grouping, fields: &Fields) -> Vec<Arc<str>> {
+    match grouping {
+        Grouping::Time(_) => vec!["time".into()],
+        Grouping::Fields { fields: names, all: true, .. } => {
+            let mut whole = Sha256::new();
+            for name in names {
+                // An alert without one of the fields is not grouped.
+                let Some(value) = fields.text(name) else { return Vec::new() };
+                hash_field(&mut whole, name, &value);
+            }
+            vec![hex_key("all", whole)]
+        }
+        Grouping::Fields { fields: names, all: false, .. } => {
+            let key = |name: &Arc<str>| {
+                let mut one = Sha256::new();
+                hash_field(&mut one, name, &fields.text(name)?);
+                Some(hex_key("any", one))
+            };
+            names.iter().filter_map(key).collect()
+        }
+    }
+}
+
+fn hash_field(hash: &mut Sha256, name: &str, value: &str) {
+    for text in [name, value] {
+        hash.update((text.len() as u64).to_be_bytes());
+        hash.update(text);
+    }
+}
+
+fn hex_key(kind: &str, hash: Sha256) -> Arc<str> {
+    format!("{kind}:{}", HEXLOWER.encode(&hash.finalize()[..16])).into()
+}
+
+/// The open incident that an alert with these keys joins at `at`.
+pub(super) fn find_incident(
+    draft: &Draft,
+    service: &Service,
+    keys: &[Arc<str>],
+    at: Timestamp,
+) -> Option<IncidentNumber> {
+    let grouping = service.grouping.as_ref()?;
+    let of_key = |key: &Arc<str>| draft.state.groups.get(&(service.id, key.clone())).copied();
+    keys.iter()
+        .filter_map(of_key)
+        .find(|number| draft.open_incident(*number).is_some_and(|incident| accepts(incident, grouping, at)))
+}
+
+fn accepts(incident: &Incident, grouping: &Grouping, at: Timestamp) -> bool {
+    let within = match grouping {
+        Grouping::Time(None) => true,
+        Grouping::Time(Some(window)) => at.since(incident.created_at) <= *window,
+        Grouping::Fields { within, .. } => {
+            incident.group.as_ref().is_some_and(|group| at.since(group.last_at) <= *within)
+        }
+    };
+    within && incident.alerts.len() < ALERTS_MAX
+}

@@ -1,0 +1,157 @@
+//! Reopening: a trigger soon after a resolve reopens the incident, if the service is configured so.
+
+use pd_base::time::Timestamp;
+
+use super::group::ALERTS_MAX;
+use crate::access::actor::Agent;
+use crate::decide::draft::Draft;
+use crate::decide::incidents::acknowledgement;
+use crate::event::{DedupKey, Event};
+use crate::fact::Fact;
+use crate::id::{IncidentNumber, IntegrationId};
+use crate::incident::responder::Reply;
+use crate::incident::{Alert, Hold, Incident, LogEntryKind, Status};
+use crate::service::Service;
+
+/// Maximum number of a service's snoozed incidents that are searched for an alert. In the others, a flapping alert pages.
+const SNOOZED_SEARCHED: usize = 64;
+
+/// Reopens the alert's latest incident, if it was resolved recently enough for the service. Returns the incident and
+/// the alert's index in it. Pages nobody: that is up to the caller.
+pub(super) fn reopen(
+    draft: &mut Draft,
+    service: &Service,
+    integration: IntegrationId,
+    key: &DedupKey,
+    event: &Event,
+) -> Option<(IncidentNumber, u32)> {
+    let (number, alert) = find_reopenable(draft, service, integration, key)?;
+    let incident = draft.incident(number)?;
+    let urgency_change = service.next_urgency_change(incident.urgency, draft.now);
+    draft.emit(Fact::IncidentReopened {
+        number,
+        alert,
+        by: Agent::Integration(integration),
+        accepted_at: event.accepted_at,
+        address: event.address,
+        at: draft.now,
+        auto_resolve_at: service.auto_resolve_timeout.map(|after| draft.now.plus(after)),
+        urgency_change,
+    });
+    cancel_responder_requests(draft, number, Agent::Integration(integration));
+    Some((number, alert))
+}
+
+/// Snoozes an incident that has just been reopened, if its snooze was running when its source resolved it. Returns
+/// whether it did. `hold` is what the incident gets otherwise.
+pub(super) fn resume_snooze(draft: &mut Draft, number: IncidentNumber, hold: Option<&Hold>) -> bool {
+    let Some(incident) = draft.incident(number) else { return false };
+    let Some((by, until)) = interrupted_snooze(incident) else { return false };
+    let response = incident.escalation.before_resolve.as_deref();
+    let is_held_longer = hold.is_some_and(|hold| hold.until.is_none_or(|end| end >= until));
+    let assignees = response.iter().flat_map(|response| &response.assignments);
+    let mut users = assignees.map(|assignment| assignment.user).chain(by.user());
+    let has_left = users.any(|user| !draft.state.users.contains_key(&user));
+    if until <= draft.now || is_held_longer || has_left {
+        return false;
+    }
+    let Some(response) = response else {
+        // Before format 8, a resolve keeps nothing, and only a new acknowledgment can express the snooze.
+        acknowledgement::snooze(draft, number, by, until);
+        return true;
+    };
+    let hands_over = response.hand_over_at.is_some();
+    let at = draft.now;
+    draft.emit(Fact::SnoozeResumed { number, snoozed_by: by, until, at });
+    if hands_over {
+        // Who is on call may have changed while the incident was resolved.
+        draft.emit(Fact::HandOverPostponed { number, at, next_at: Some(at) });
+    }
+    true
+}
+
+/// The snoozed incident in which this alert resolved recently. Its other alerts kept it open or have reopened it, and the
+/// alert joins it again, so that the snooze covers it.
+pub(super) fn find_snoozed(
+    draft: &Draft,
+    service: &Service,
+    integration: IntegrationId,
+    dedup_key: &DedupKey,
+) -> Option<IncidentNumber> {
+    let within = service.reopen_within?;
+    let has_flapped = |alert: &Alert| {
+        let is_recent = alert.resolved_at.is_some_and(|at| draft.now.since(at) <= within);
+        is_recent && has_key(alert, integration, dedup_key)
+    };
+    let bound = |number| (service.id, IncidentNumber::new(number));
+    let newest = draft.state.snoozed_groups.range(bound(0)..=bound(u64::MAX)).rev().take(SNOOZED_SEARCHED);
+    newest
+        .filter_map(|(_, number)| draft.open_incident(*number))
+        .find(|incident| incident.alerts.len() < ALERTS_MAX && incident.alerts.iter().any(has_flapped))
+        .map(|incident| incident.number)
+}
+
+/// Who snoozed the incident before its latest reopening, and until when; `None` if anything may have ended the snooze.
+fn interrupted_snooze(incident: &Incident) -> Option<(Agent, Timestamp)> {
+    let entries = incident.timeline.iter().rev();
+    for entry in entries.skip_while(|entry| !matches!(entry.what, LogEntryKind::Reopened { .. })).skip(1) {
+        match entry.what {
+            LogEntryKind::Snoozed { until, resumed_for } => {
+                return Some((resumed_for.unwrap_or(entry.agent), until));
+            }
+            // A user who resolves an incident expects to hear if the problem comes back.
+            LogEntryKind::Resolved { .. }
+                if entry.agent.user().is_some() || entry.agent == Agent::Account =>
+            {
+                return None;
+            }
+            LogEntryKind::Unacknowledged { .. }
+            | LogEntryKind::Escalated { .. }
+            | LogEntryKind::Assigned { .. }
+            | LogEntryKind::Reopened { .. }
+            | LogEntryKind::Undone { .. }
+            | LogEntryKind::Omitted { .. } => return None,
+            _ => {}
+        }
+    }
+    None
+}
+
+/// Responders left when the incident was resolved. A new request must page them, instead of finding them already there.
+fn cancel_responder_requests(draft: &mut Draft, number: IncidentNumber, by: Agent) {
+    let Some(incident) = draft.open_incident(number).cloned() else { return };
+    for responder in incident.responders.iter().filter(|responder| responder.reply.is_active()) {
+        draft.emit(Fact::ResponderReplied {
+            number,
+            user: responder.user,
+            reply: Reply::Cancelled,
+            by,
+            at: draft.now,
+        });
+    }
+}
+
+fn find_reopenable(
+    draft: &Draft,
+    service: &Service,
+    integration: IntegrationId,
+    dedup_key: &DedupKey,
+) -> Option<(IncidentNumber, u32)> {
+    let within = service.reopen_within?;
+    let incident = draft.state.closed_incidents(integration, dedup_key).next_back()?;
+    let Status::Resolved { at, .. } = incident.status else { return None };
+    // A merge may have moved the alert to another service's incident, which is not reopened.
+    let recent = incident.service == service.id && draft.now.since(at) <= within;
+    let alert = incident.alerts.iter().rposition(|alert| has_key(alert, integration, dedup_key))?;
+    // Another incident with the same incident key may have been opened since.
+    let taken = incident
+        .incident_key
+        .as_ref()
+        .is_some_and(|key| draft.state.open_keys.contains_key(&(service.id, key.clone())));
+    (recent && !taken).then_some((incident.number, u32::try_from(alert).ok()?))
+}
+
+/// The copy that a merge leaves behind does not count.
+fn has_key(alert: &Alert, integration: IntegrationId, dedup_key: &DedupKey) -> bool {
+    alert.moved.is_none() && alert.integration == integration && alert.dedup_key == *dedup_key
+}

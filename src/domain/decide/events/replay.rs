@@ -1,0 +1,53 @@
+//! How paging differs for events that are replayed from an outage buffer.
+
+use std::time::Duration;
+
+use crate::access::actor::Agent;
+use crate::decide::draft::Draft;
+use crate::decide::incidents::acknowledgement;
+use crate::decide::paging::escalation;
+use crate::event::sender_order::CLOCK_SKEW_MAX;
+use crate::event::{Event, EventAction};
+use crate::id::{AlertPosition, IntegrationId};
+use crate::incident::{EscalateReason, Incident, Status, UnacknowledgeReason};
+
+/// An alert that has been buffered for this long has had its outage page, at the default setting.
+const OUTAGE_PAGE_SENT_AFTER: Duration = Duration::from_secs(15);
+const WAIT_FOR_RESOLVE: Duration = Duration::from_secs(10);
+
+/// How long the first page of a replayed alert waits, because its resolve may be in one of the next batches.
+pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
+    let is_old_replay = incident.alerts.first().is_some_and(|alert| {
+        draft.state.is_replayed(alert.first) && draft.now.since(alert.created_at) > OUTAGE_PAGE_SENT_AFTER
+    });
+    if is_old_replay && incident.created_at == draft.now { WAIT_FOR_RESOLVE } else { Duration::ZERO }
+}
+
+/// Handles a replayed resolve that is ignored because a later trigger was read first. In their real order, the two would
+/// have closed the incident and opened a new one, so an incident that has gone quiet pages again.
+pub(super) fn page_if_fired_again(
+    draft: &mut Draft,
+    integration: IntegrationId,
+    position: AlertPosition,
+    resolve: &Event,
+) {
+    if resolve.action != EventAction::Resolve || !draft.state.is_replayed(resolve.address) {
+        return;
+    }
+    draft.flush_repeats(position.number);
+    let Some((incident, alert)) = draft.state.alert(position) else { return };
+    let would_have_closed = resolve.accepted_at >= alert.created_at
+        && incident.alerts.iter().filter(|alert| alert.is_open()).count() == 1;
+    if !would_have_closed {
+        return;
+    }
+    let (number, by) = (incident.number, Agent::Integration(integration));
+    if incident.status == Status::Acknowledged {
+        // Whoever acknowledged later has seen the alert firing.
+        if incident.status_changed_at <= alert.latest_at.plus(CLOCK_SKEW_MAX) {
+            acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::FiredAgain);
+        }
+    } else if incident.escalation.is_out_of_levels() && incident.hold.is_none() {
+        escalation::enter_level(draft, number, 1, 0, EscalateReason::Reopened, by);
+    }
+}

@@ -1,0 +1,110 @@
+//! Acknowledgements: their timeout, snoozes and reminders.
+
+use pd_base::time::Timestamp;
+
+use crate::access::actor::Agent;
+use crate::decide::draft::Draft;
+use crate::decide::paging::{escalation, page};
+use crate::fact::Fact;
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::responder::Reply;
+use crate::incident::{Incident, Status, UnacknowledgeReason};
+use crate::notification::purpose::Purpose;
+
+/// Acknowledges an open incident, unless this agent has done so already. The end of a snooze stays as it is. A user
+/// with a pending responder request joins by it.
+pub(crate) fn acknowledge(draft: &mut Draft, number: IncidentNumber, by: Agent) {
+    let Some(incident) = draft.open_incident(number).cloned() else { return };
+    if incident.status == Status::Acknowledged && incident.acknowledgements.iter().any(|known| known.by == by)
+    {
+        return;
+    }
+    let service = draft.state.services.get(&incident.service);
+    let after = |wait: Option<std::time::Duration>| wait.map(|wait| draft.now.plus(wait));
+    let (unacknowledge_at, remind_at) = if incident.snoozed {
+        (incident.unacknowledge_at, None)
+    } else {
+        let timeout = service.and_then(|service| service.acknowledgement_timeout);
+        (after(timeout), after(service.and_then(|service| service.reminder_interval)))
+    };
+    let hands_over = service.is_some_and(|service| service.hand_over) && !incident.escalation.by_hand;
+    let hand_over_at =
+        if hands_over { escalation::shift_end(&draft.state, &incident, draft.now) } else { None };
+    draft.emit(Fact::IncidentAcknowledged {
+        number,
+        by,
+        at: draft.now,
+        unacknowledge_at,
+        remind_at,
+        hand_over_at,
+    });
+    if let Agent::User(user) = by
+        && incident.responders.iter().any(|known| known.user == user && known.reply == Reply::Pending)
+    {
+        draft.emit(Fact::ResponderReplied { number, user, reply: Reply::Joined, by, at: draft.now });
+    }
+}
+
+/// Acknowledges an open incident and snoozes it.
+pub(crate) fn snooze(draft: &mut Draft, number: IncidentNumber, by: Agent, until: Timestamp) {
+    acknowledge(draft, number, by);
+    if draft.open_incident(number).is_some() {
+        draft.emit(Fact::IncidentSnoozed { number, by, until, at: draft.now });
+    }
+}
+
+/// Ends an acknowledgement or a snooze that timed out.
+pub(crate) fn time_out(draft: &mut Draft, number: IncidentNumber, by: Agent) {
+    let snoozed = draft.open_incident(number).is_some_and(|incident| incident.snoozed);
+    let reason = if snoozed { UnacknowledgeReason::SnoozeEnded } else { UnacknowledgeReason::Timeout };
+    unacknowledge(draft, number, by, reason);
+}
+
+/// Ends the acknowledgement and pages again.
+pub(crate) fn unacknowledge(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    by: Agent,
+    reason: UnacknowledgeReason,
+) {
+    if end_acknowledgement(draft, number, by, reason) {
+        escalation::page_again(draft, number, by);
+    }
+}
+
+/// Ends the acknowledgement; returns false if there is none. Pages nobody: that is up to the caller.
+pub(crate) fn end_acknowledgement(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    by: Agent,
+    reason: UnacknowledgeReason,
+) -> bool {
+    let acknowledged =
+        draft.open_incident(number).is_some_and(|incident| incident.status == Status::Acknowledged);
+    if acknowledged {
+        draft.emit(Fact::IncidentUnacknowledged { number, by, reason, at: draft.now });
+    }
+    acknowledged
+}
+
+/// Reminds the users who acknowledged, or the assignees if no user did. Restarts the reminder interval, unless the
+/// incident is snoozed.
+pub(crate) fn remind(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number).cloned() else { return };
+    let mut users = acknowledgers(&incident);
+    if users.is_empty() {
+        users.extend(incident.assignments.iter().map(|assignment| assignment.user));
+    }
+    let service = draft.state.services.get(&incident.service);
+    let interval = service.and_then(|service| service.reminder_interval);
+    let next_at = incident.remind_at.and(interval).map(|interval| draft.now.plus(interval));
+    draft.emit(Fact::AcknowledgersReminded { number, users: users.clone(), at: draft.now, next_at });
+    for user in users {
+        page::page_user(draft, number, user, Purpose::Reminder);
+    }
+}
+
+pub(crate) fn acknowledgers(incident: &Incident) -> Vec<UserId> {
+    let user = |by| if let Agent::User(user) = by { Some(user) } else { None };
+    incident.acknowledgements.iter().filter_map(|known| user(known.by)).collect()
+}

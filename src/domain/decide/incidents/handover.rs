@@ -1,0 +1,112 @@
+//! Hands acknowledged incidents over at the end of a shift, and when the users on call change.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use super::acknowledgement;
+use crate::access::actor::Agent;
+use crate::decide::draft::{Draft, Savepoint};
+use crate::decide::paging::escalation;
+use crate::fact::Fact;
+use crate::id::{EscalationRuleId, IncidentNumber, UserId};
+use crate::incident::{EscalateReason, Incident, Status, UnacknowledgeReason};
+use crate::on_call::policy::{EscalationPolicy, EscalationRule, Target};
+use crate::on_call::schedule::Schedule;
+use crate::query::on_call::level;
+use crate::service::Service;
+use crate::state::State;
+use crate::state::tables::InState;
+use crate::user::team::Team;
+
+/// Maximum number of incidents that are rechecked after one change, so that the facts fit into one journal entry. The
+/// others are checked when their shift would have ended before the change.
+const RECHECKED_MAX: usize = 4_000;
+
+/// Checks who is on call for the incident's level. If it is somebody, but nobody who acknowledged, the incident
+/// triggers again and pages them. Incidents that were assigned by hand are not handed over.
+pub(crate) fn check(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number).cloned() else { return };
+    let by = Agent::Service(incident.service);
+    let on_call = escalation::on_call(&draft.state, &incident, draft.now);
+    let wanted = is_enabled(&draft.state, &incident);
+    if !wanted || keeps_responders(&incident, &on_call) {
+        let next_at = escalation::shift_end(&draft.state, &incident, draft.now).filter(|_| wanted);
+        return draft.emit(Fact::HandOverPostponed { number, at: draft.now, next_at });
+    }
+    let (level, round) = (escalation::current_level(&draft.state, &incident), incident.escalation.round);
+    if acknowledgement::end_acknowledgement(draft, number, by, UnacknowledgeReason::ShiftEnded) {
+        escalation::enter_level(draft, number, level, round, EscalateReason::ShiftEnded, by);
+    }
+}
+
+fn is_enabled(state: &State, incident: &Incident) -> bool {
+    let service = state.services.get(&incident.service);
+    service.is_some_and(|service| service.hand_over) && !incident.escalation.by_hand
+}
+
+fn keeps_responders(incident: &Incident, on_call: &[UserId]) -> bool {
+    let acknowledgers = acknowledgement::acknowledgers(incident);
+    on_call.is_empty() || acknowledgers.is_empty() || acknowledgers.iter().any(|user| on_call.contains(user))
+}
+
+/// Makes the hand-over check due for acknowledged incidents whose on-call users, or the end of their shift, a command
+/// has changed.
+pub(crate) fn recheck(draft: &mut Draft, before: &Savepoint) {
+    let (old, state, now) = (before.state(), &draft.state, draft.now);
+    let same = old.schedules.ptr_eq(&state.schedules)
+        && old.absences.ptr_eq(&state.absences)
+        && old.policies.ptr_eq(&state.policies)
+        && old.teams.ptr_eq(&state.teams)
+        && old.services.ptr_eq(&state.services);
+    if same || state.open_counts.values().all(|count| count.acknowledged == 0) {
+        return;
+    }
+    // Cached, because many incidents share few levels.
+    let mut levels: BTreeMap<EscalationRuleId, (Vec<UserId>, Option<Timestamp>)> = BTreeMap::new();
+    let mut moves = |incident: &Incident| {
+        if incident.status != Status::Acknowledged || !is_enabled(state, incident) {
+            return false;
+        }
+        let Some(rule) = escalation::current_rule(state, incident)
+            .filter(|rule| is_affected(old, state, incident, rule, now))
+        else {
+            return false;
+        };
+        let (on_call, next) = levels
+            .entry(rule.id)
+            .or_insert_with(|| (level::on_call(state, rule, now), level::next_change(state, rule, now)));
+        !keeps_responders(incident, on_call) || *next != incident.hand_over_at
+    };
+    let numbers: Vec<_> = state
+        .incidents
+        .values()
+        .filter(|incident| moves(incident))
+        .map(|incident| incident.number)
+        .take(RECHECKED_MAX)
+        .collect();
+    for number in numbers {
+        draft.emit(Fact::HandOverPostponed { number, at: now, next_at: Some(now) });
+    }
+}
+
+/// Whether who is on call for this level of this incident may have changed.
+fn is_affected(old: &State, new: &State, incident: &Incident, rule: &EscalationRule, now: Timestamp) -> bool {
+    fn differs<T: InState>(old: &State, new: &State, id: T::Id) -> bool {
+        let object = |state| T::table(state).get(&id).map(Arc::as_ptr);
+        object(old) != object(new)
+    }
+    let has_changed = |target: &Target| match target {
+        Target::Schedule(id) => {
+            differs::<Schedule>(old, new, *id)
+                || new.schedules.get(id).is_some_and(|schedule| new.stand_ins_may_differ(old, schedule, now))
+        }
+        Target::Team(id) => differs::<Team>(old, new, *id),
+        Target::User(_) => false,
+    };
+    !old.absences.ptr_eq(&new.absences)
+        || differs::<EscalationPolicy>(old, new, incident.policy)
+        || differs::<Service>(old, new, incident.service)
+        || rule.targets.iter().any(has_changed)
+}

@@ -1,0 +1,254 @@
+//! Merging: one incident takes over the alerts, people, and highest priority and urgency of others, which are resolved.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use pd_base::triage::DEFAULT_PRIORITY;
+
+use super::responders::RESPONDERS_MAX;
+use super::status_update::SUBSCRIBERS_MAX;
+use crate::access::actor::Agent;
+use crate::command::{CommandOutput, Rejection};
+use crate::decide::draft::Draft;
+use crate::decide::events::group::ALERTS_MAX;
+use crate::decide::incidents::{acknowledgement, urgency};
+use crate::decide::notifications::information;
+use crate::decide::paging::{escalation, hold, page};
+use crate::decide::{check, events};
+use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::merged_source::{MergedSource, RaisedPriority};
+use crate::incident::responder::{Reply, Responder};
+use crate::incident::{EscalateReason, Incident, ReleaseReason, ResolveReason, Status, UnacknowledgeReason};
+use crate::notification::purpose::Purpose;
+use crate::state::State;
+use crate::user::Urgency;
+
+/// Maximum number of incidents per merge.
+const SOURCES_MAX: usize = 250;
+/// Maximum number of incidents that are ever merged into one.
+const MERGED_MAX: usize = 1_000;
+
+pub(crate) fn merge(
+    draft: &mut Draft,
+    by: Agent,
+    into: IncidentNumber,
+    sources: &[IncidentNumber],
+) -> Result<CommandOutput, Rejection> {
+    let target = check::incident(draft, into)?;
+    if !target.is_open() {
+        return Err(Rejection::AlreadyResolved { number: into });
+    }
+    if sources.is_empty() || sources.len() > SOURCES_MAX {
+        let given = sources.len();
+        let error = format!("source_incidents must list 1 to {SOURCES_MAX} incidents (got {given})");
+        return Err(check::invalid(error));
+    }
+    // Only one source raises the priority, so that an undo restores it in whatever order it takes them.
+    let open_sources = sources.iter().filter_map(|number| draft.open_incident(*number));
+    let prioritized =
+        open_sources.filter_map(|source| Some((draft.state.priority_level(source.priority)?, source.number)));
+    let most_important = prioritized.min().map(|(_, number)| number);
+    let mut merged = Vec::new();
+    for number in sources {
+        if *number == into {
+            return Err(check::invalid(format!("cannot merge incident #{into} into itself")));
+        }
+        let source = check::incident(draft, *number)?;
+        match source.status {
+            // A repeated request is no error.
+            Status::Resolved { reason: ResolveReason::Merged { into: there }, .. } if there == into => {}
+            Status::Resolved { reason: ResolveReason::Merged { into: there }, .. } => {
+                return Err(Rejection::AlreadyMerged { number: *number, into: there });
+            }
+            Status::Resolved { .. } => return Err(Rejection::AlreadyResolved { number: *number }),
+            Status::Triggered | Status::Acknowledged => {
+                merge_one(draft, by, &source, into)?;
+                if draft.state.has_format_7() {
+                    carry_over(draft, by, &source, into, most_important == Some(*number))?;
+                }
+                merged.push(source);
+            }
+        }
+    }
+    keep_paging(draft, by, &target, &merged);
+    Ok(CommandOutput::Changed)
+}
+
+fn is_more_urgent(source: &Incident, target: &Incident) -> bool {
+    source.hold.is_none() && source.urgency == Urgency::High && target.urgency == Urgency::Low
+}
+
+/// A merge into a lesser incident must not silence a page. The target takes the higher urgency, and an acknowledgment or
+/// snooze that was meant for the lesser problem ends. `target` is the incident before the merge.
+fn keep_paging(draft: &mut Draft, by: Agent, target: &Incident, sources: &[Arc<Incident>]) {
+    if sources.iter().any(|source| is_more_urgent(source, target)) {
+        urgency::change(draft, target.number, by, Urgency::High);
+    }
+    if sources.iter().any(|source| triggers_again(&draft.state, source, target)) {
+        acknowledgement::unacknowledge(draft, target.number, by, UnacknowledgeReason::Requested);
+    }
+    if sources.iter().any(|source| restarts_escalation(source, target)) {
+        escalation::enter_level(draft, target.number, 1, 0, EscalateReason::Requested, by);
+    }
+}
+
+/// The source's retries end with the merge, and the target would page nobody else.
+fn restarts_escalation(source: &Incident, target: &Incident) -> bool {
+    source.has_reached_nobody() && target.status == Status::Triggered && target.escalation.is_out_of_levels()
+}
+
+fn triggers_again(state: &State, source: &Incident, target: &Incident) -> bool {
+    let is_paging = source.status == Status::Triggered && source.hold.is_none();
+    let ends_snooze = has_higher_priority(state, source, target) || source.has_reached_nobody();
+    let outranks = is_more_urgent(source, target) || (target.snoozed && ends_snooze);
+    is_paging && outranks && target.status == Status::Acknowledged
+}
+
+/// Whether the merge may end the target's hold or acknowledgment, or restart its escalation, which an undo then has to restore.
+pub(crate) fn wakes_target(state: &State, into: IncidentNumber, sources: &[IncidentNumber]) -> bool {
+    let mut sources = sources.iter().filter_map(|number| state.incidents.get(number));
+    state.incidents.get(&into).is_some_and(|target| {
+        state.held.contains(&into)
+            || sources
+                .any(|source| triggers_again(state, source, target) || restarts_escalation(source, target))
+    })
+}
+
+fn has_higher_priority(state: &State, source: &Incident, target: &Incident) -> bool {
+    match (state.priority_level(source.priority), state.priority_level(target.priority)) {
+        (Some(source), Some(target)) => source < target,
+        // A lower priority would move the target down every list.
+        (Some(source), None) => source <= DEFAULT_PRIORITY,
+        (None, _) => false,
+    }
+}
+
+fn merge_one(draft: &mut Draft, by: Agent, source: &Incident, into: IncidentNumber) -> Result<(), Rejection> {
+    let here = check::incident(draft, into)?.alerts.len();
+    if here + source.alerts.len() > ALERTS_MAX {
+        let error = format!(
+            "source_incidents: incident #{into} has {here} alerts and #{} has {}, which together exceed the \
+             limit of {ALERTS_MAX}",
+            source.number,
+            source.alerts.len()
+        );
+        return Err(check::invalid(error));
+    }
+    let (from, at) = (source.number, draft.now);
+    draft.emit(Fact::AlertsMoved { from, to: into, by, at });
+    events::resolve(draft, from, by, ResolveReason::Merged { into });
+    // An incident that pages must not fall silent by a merge into one that is held.
+    if source.hold.is_none()
+        && let Some(target) = draft.open_incident(into).filter(|target| target.hold.is_some()).cloned()
+    {
+        if source.status == Status::Triggered {
+            hold::release_and_page(draft, &target, ReleaseReason::Joined);
+        } else {
+            hold::release(draft, &target, ReleaseReason::Joined);
+        }
+    }
+    Ok(())
+}
+
+fn carry_over(
+    draft: &mut Draft,
+    by: Agent,
+    source: &Incident,
+    number: IncidentNumber,
+    may_raise_priority: bool,
+) -> Result<(), Rejection> {
+    let target = check::incident(draft, number)?;
+    let mut carried = what_is_new(&draft.state, source, &target);
+    carried.priority = carried.priority.filter(|_| may_raise_priority);
+    for (what, count, max) in [
+        ("merged incidents", target.merged.len() + 1, MERGED_MAX),
+        ("subscribers", target.subscribers.len() + carried.subscribers.len(), SUBSCRIBERS_MAX),
+        ("responders", target.responders.len() + carried.responders.len(), RESPONDERS_MAX),
+    ] {
+        if count > max {
+            return Err(check::invalid(format!(
+                "source_incidents: incident #{number} would have more than {max} {what}"
+            )));
+        }
+    }
+
+    let at = draft.now;
+    draft.emit(Fact::MergeCarriedOver { number, source: Arc::new(carried.clone()), at });
+    if !carried.subscribers.is_empty() {
+        draft.emit(Fact::SubscribersChanged {
+            number,
+            by,
+            added: carried.subscribers,
+            removed: Vec::new(),
+            at,
+        });
+    }
+    if let Some(raised) = carried.priority {
+        draft.emit(Fact::PriorityChanged { number, by, priority: Some(raised.to), at });
+    }
+    if carried.lead.is_some() {
+        draft.emit(Fact::LeadChanged { number, by, lead: carried.lead, at });
+    }
+    if carried.bridge.is_some() {
+        draft.emit(Fact::ConferenceBridgeChanged { number, by, bridge: carried.bridge, at });
+    }
+    // Resolving the source canceled their pages, and its links no longer let them join.
+    for responder in carried.responders.iter().filter(|responder| responder.reply == Reply::Pending) {
+        page::page_user(draft, number, responder.user, Purpose::Responder);
+    }
+    Ok(())
+}
+
+fn what_is_new(state: &State, source: &Incident, target: &Incident) -> MergedSource {
+    let is_active = |responder: &&Responder| responder.reply.is_active();
+    let is_known = |user| target.responders.iter().filter(is_active).any(|known| known.user == user);
+    MergedSource {
+        from: source.number,
+        scopes: Vec::from_iter(BTreeSet::from_iter(source.scopes())),
+        team_channels: Vec::from_iter(information::audience_channels(state, source)),
+        subscribers: source
+            .subscribers
+            .iter()
+            .copied()
+            .filter(|user| !target.subscribers.contains(user))
+            .collect(),
+        responders: source
+            .responders
+            .iter()
+            .filter(is_active)
+            .filter(|responder| !is_known(responder.user))
+            .cloned()
+            .collect(),
+        priority: source
+            .priority
+            .filter(|_| has_higher_priority(state, source, target))
+            .map(|to| RaisedPriority { from: target.priority, to }),
+        raised_urgency: is_more_urgent(source, target),
+        lead: source.lead.filter(|_| target.lead.is_none()),
+        bridge: source.conference_bridge.clone().filter(|_| target.conference_bridge.is_none()),
+    }
+}
+
+/// For an undo: takes back what the merge of `from` carried over, unless it has been changed since.
+pub(super) fn take_back(draft: &mut Draft, by: Agent, target: &Incident, from: IncidentNumber) {
+    let Some(carried) = target.merged.iter().rfind(|source| source.from == from) else { return };
+    let (number, at) = (target.number, draft.now);
+    let removed: Vec<_> =
+        carried.subscribers.iter().copied().filter(|user| target.subscribers.contains(user)).collect();
+    if !removed.is_empty() {
+        draft.emit(Fact::SubscribersChanged { number, by, added: Vec::new(), removed, at });
+    }
+    if let Some(raised) = carried.priority.filter(|raised| target.priority == Some(raised.to)) {
+        draft.emit(Fact::PriorityChanged { number, by, priority: raised.from, at });
+    }
+    if carried.raised_urgency {
+        urgency::change(draft, number, by, Urgency::Low);
+    }
+    if carried.lead.is_some() && carried.lead == target.lead {
+        draft.emit(Fact::LeadChanged { number, by, lead: None, at });
+    }
+    if carried.bridge.is_some() && carried.bridge == target.conference_bridge {
+        draft.emit(Fact::ConferenceBridgeChanged { number, by, bridge: None, at });
+    }
+}

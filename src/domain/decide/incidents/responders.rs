@@ -1,0 +1,152 @@
+//! Commands about responder requests.
+
+use std::sync::Arc;
+
+use super::lead;
+use crate::access::actor::Agent;
+use crate::command::{CommandOutput, Rejection};
+use crate::decide::check::{self, Errors};
+use crate::decide::draft::Draft;
+use crate::decide::paging::{escalation, page};
+use crate::fact::Fact;
+use crate::id::{IncidentNumber, PolicyId, UserId};
+use crate::incident::responder::Reply;
+use crate::incident::{Incident, UnreachedReason};
+use crate::notification::purpose::Purpose;
+use crate::user::User;
+
+/// Maximum number of responders of an incident.
+pub(super) const RESPONDERS_MAX: usize = 100;
+const REQUEST_MAX: usize = 1_000;
+
+fn open_incident(draft: &Draft, number: IncidentNumber) -> Result<Arc<Incident>, Rejection> {
+    let incident = check::incident(draft, number)?;
+    if incident.is_open() { Ok(incident) } else { Err(Rejection::AlreadyResolved { number }) }
+}
+
+/// Skips users who have a pending request or have joined.
+pub(crate) fn request(
+    draft: &mut Draft,
+    by: Agent,
+    number: IncidentNumber,
+    message: &Arc<str>,
+    users: &[UserId],
+    policies: &[PolicyId],
+) -> Result<CommandOutput, Rejection> {
+    let incident = open_incident(draft, number)?;
+    let mut asked: Vec<UserId> = Vec::new();
+    let mut errors = Errors::default();
+    errors.text("message", message, REQUEST_MAX);
+    errors.unless(!users.is_empty() || !policies.is_empty(), || {
+        "responder_request_targets cannot be empty: list users or escalation policies".to_owned()
+    });
+    for user in users {
+        errors.exists::<User>(draft, "responder_request_targets", *user);
+        asked.push(*user);
+    }
+    for id in policies {
+        match draft
+            .state
+            .policies
+            .get(id)
+            .map(|policy| (policy, escalation::first_level_users(&draft.state, policy, draft.now)))
+        {
+            None => errors.add(format!("responder_request_targets: no escalation policy with ID {id}")),
+            Some((policy, on_call)) if on_call.is_empty() => errors.add(format!(
+                "responder_request_targets: nobody is on call for level 1 of escalation policy `{}`",
+                policy.name
+            )),
+            Some((_, on_call)) => asked.extend(on_call),
+        }
+    }
+    let waits = |user: &UserId| {
+        let known = incident.responders.iter().find(|known| known.user == *user);
+        known.is_some_and(|known| known.reply.is_active())
+    };
+    let mut fresh: Vec<UserId> = Vec::new();
+    for user in asked {
+        if !waits(&user) && !fresh.contains(&user) {
+            fresh.push(user);
+        }
+    }
+    errors.unless(incident.responders.len() + fresh.len() <= RESPONDERS_MAX, || {
+        format!("an incident can have at most {RESPONDERS_MAX} requested responders")
+    });
+    errors.into_invalid()?;
+    if fresh.is_empty() {
+        return Ok(CommandOutput::Changed);
+    }
+    let (users, message, at) = (fresh.clone(), message.clone(), draft.now);
+    draft.emit(Fact::RespondersRequested { number, by, users, message, at });
+    for user in fresh {
+        if !page::page_user(draft, number, user, Purpose::Responder) {
+            let (level, reason) = (0, UnreachedReason::NoContactMethod);
+            draft.emit(Fact::NobodyReached { number, level, reason, at });
+        }
+    }
+    Ok(CommandOutput::Changed)
+}
+
+/// Cancels pending requests.
+pub(crate) fn cancel(
+    draft: &mut Draft,
+    by: Agent,
+    number: IncidentNumber,
+    users: &[UserId],
+) -> Result<CommandOutput, Rejection> {
+    let incident = open_incident(draft, number)?;
+    let asked = |user: &UserId| incident.responders.iter().any(|known| known.user == *user);
+    if let Some(user) = users.iter().find(|user| !asked(user)) {
+        return Err(check::not_found("responder", user));
+    }
+    let pending = incident.responders.iter().filter(|known| known.reply == Reply::Pending);
+    let named = pending.filter(|known| users.is_empty() || users.contains(&known.user));
+    for user in named.map(|known| known.user) {
+        draft.emit(Fact::ResponderReplied { number, user, reply: Reply::Cancelled, by, at: draft.now });
+    }
+    Ok(CommandOutput::Changed)
+}
+
+/// For a user who is deleted, so that nobody waits for them.
+pub(crate) fn cancel_everywhere(draft: &mut Draft, user: UserId) {
+    let is_awaited = |incident: &&Arc<Incident>| {
+        incident.is_open()
+            && incident.responders.iter().any(|known| known.user == user && known.reply == Reply::Pending)
+    };
+    for number in
+        Vec::from_iter(draft.state.incidents.values().filter(is_awaited).map(|incident| incident.number))
+    {
+        draft.emit(Fact::ResponderReplied {
+            number,
+            user,
+            reply: Reply::Cancelled,
+            by: Agent::Account,
+            at: draft.now,
+        });
+    }
+}
+
+/// Users answer for themselves. They may change the answer, even after the request was cancelled.
+pub(crate) fn reply(
+    draft: &mut Draft,
+    by: Agent,
+    number: IncidentNumber,
+    joined: bool,
+) -> Result<CommandOutput, Rejection> {
+    let incident = open_incident(draft, number)?;
+    let user = check::requester(by, "reply to a responder request")?;
+    let reply = if joined { Reply::Joined } else { Reply::Declined };
+    match incident.responders.iter().find(|known| known.user == user) {
+        None => Err(check::invalid(format!(
+            "you have no responder request for incident #{number}: acknowledge it, or add yourself as a responder"
+        ))),
+        Some(known) if known.reply == reply => Ok(CommandOutput::Changed),
+        Some(known) => {
+            draft.emit(Fact::ResponderReplied { number, user, reply, by, at: draft.now });
+            if !joined && incident.lead == Some(user) {
+                lead::decline(draft, number, known);
+            }
+            Ok(CommandOutput::Changed)
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Snoozing: incidents are acknowledged, and trigger again later.
+
+use std::time::Duration;
+
+use super::incident::CHANGES_MAX;
+use crate::access::actor::Agent;
+use crate::command::{CommandOutput, Rejection};
+use crate::decide::check;
+use crate::decide::draft::Draft;
+use crate::decide::incidents::acknowledgement;
+use crate::id::IncidentNumber;
+
+const DURATION_MIN: Duration = Duration::from_secs(1);
+const DURATION_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// Snoozes all incidents or none: the caller rolls back after a rejection.
+pub(crate) fn snooze(
+    draft: &mut Draft,
+    by: Agent,
+    incidents: &[IncidentNumber],
+    duration: Duration,
+    if_open: bool,
+) -> Result<CommandOutput, Rejection> {
+    if !(DURATION_MIN..=DURATION_MAX).contains(&duration) {
+        let (given, max) = (duration.as_secs_f64(), DURATION_MAX.as_secs());
+        let error = format!("duration must be between 1 and {max} seconds, or one week (got {given})");
+        return Err(Rejection::InvalidSnooze { errors: vec![error] });
+    }
+    if incidents.len() > CHANGES_MAX {
+        let given = incidents.len();
+        return Err(check::invalid(format!(
+            "too many incidents in one request: {given} (maximum {CHANGES_MAX})"
+        )));
+    }
+    let until = draft.now.plus(duration);
+    for number in incidents {
+        let incident = check::incident(draft, *number)?;
+        if incident.is_open() {
+            acknowledgement::snooze(draft, *number, by, until);
+        } else if !if_open {
+            return Err(Rejection::AlreadyResolved { number: *number });
+        }
+    }
+    Ok(CommandOutput::Changed)
+}

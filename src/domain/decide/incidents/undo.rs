@@ -1,0 +1,277 @@
+//! Undoes a user's last action. See `docs/guides/incidents.md` for the rules.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use crate::access::actor::Agent;
+use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
+use crate::decide::draft::Draft;
+use crate::decide::incidents::urgency;
+use crate::decide::on_call::undo_override;
+use crate::decide::paging::{escalation, hold, page};
+use crate::decide::{check, events};
+use crate::fact::Fact;
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::action::{
+    ActionKind, LastAction, NotUndone, NotUndoneReason, UNDO_WITHIN, UndoResult, UndoState,
+};
+use crate::incident::{
+    Incident, LevelPage, LogEntry, LogEntryKind, PageState, ResolveReason, Status, UnreachedReason,
+};
+use crate::notification::purpose::Purpose;
+use crate::user::Urgency;
+
+/// Executes a user's action on incidents, and saves the state before it for an undo.
+pub(crate) fn act(
+    draft: &mut Draft,
+    by: Option<UserId>,
+    what: ActionKind,
+    mut incidents: Vec<IncidentNumber>,
+    execute: impl FnOnce(&mut Draft) -> Result<CommandOutput, Rejection>,
+) -> Result<CommandOutput, Rejection> {
+    let before = draft.savepoint();
+    let done = execute(draft)?;
+    let Some(by) = by.filter(|_| draft.changed_since(&before)) else { return Ok(done) };
+    incidents.retain(|number| what.is_undoable() && draft.incident_changed_since(&before, *number));
+    incidents.sort();
+    incidents.dedup();
+    if !what.is_undoable() || !incidents.is_empty() {
+        let at = draft.now;
+        draft.emit_before(&before, by, Fact::ActionBegun { by, what, incidents, at, cover: None });
+    }
+    Ok(done)
+}
+
+/// Executes a change of shifts that cannot be undone. An undo after it is refused, and does not revert the action before.
+pub(crate) fn change_shifts(
+    draft: &mut Draft,
+    by: Option<UserId>,
+    execute: impl FnOnce(&mut Draft) -> Result<CommandOutput, Rejection>,
+) -> Result<CommandOutput, Rejection> {
+    act(draft, by, ActionKind::ChangeShifts, Vec::new(), execute)
+}
+
+/// The strongest action among the changes.
+pub(crate) fn action_kind(changes: &[IncidentChange]) -> ActionKind {
+    let any = |of: fn(&IncidentChange) -> bool| changes.iter().any(of);
+    if any(|change| change.status == Some(StatusChange::Resolved)) {
+        ActionKind::Resolve
+    } else if any(|change| change.status == Some(StatusChange::Triggered)) {
+        ActionKind::Unacknowledge
+    } else if any(|change| change.assignees.is_some() || change.policy.is_some()) {
+        ActionKind::Assign
+    } else if any(|change| change.escalation_level.is_some()) {
+        ActionKind::Escalate
+    } else if any(|change| change.status == Some(StatusChange::Acknowledged)) {
+        ActionKind::Acknowledge
+    } else {
+        ActionKind::Change
+    }
+}
+
+pub(crate) fn undo(draft: &mut Draft, by: Agent) -> Result<CommandOutput, Rejection> {
+    let user = check::requester(by, "undo an action")?;
+    let action = last_action(draft, user)?;
+    if let Some(cover) = &action.cover {
+        return undo_override::undo(draft, &action, cover);
+    }
+    let mut restored = Vec::new();
+    let mut left = Vec::new();
+    let target = merge_target(draft, &action);
+    let woken = released_target(draft, &action, target);
+    for before in action.before.iter().filter(|before| Some(before.number) != target) {
+        match restore(draft, &action, before) {
+            Ok(()) => restored.push(before.number),
+            Err(why) => left.push(NotUndone { number: before.number, why }),
+        }
+    }
+    if restored.is_empty() {
+        let why = left.first().map_or_else(String::new, |left| reason_text(draft, left));
+        return Err(cannot_undo(format!("nothing was undone: {why}")));
+    }
+    // Without the merged incidents, the target is held or acknowledged again.
+    if left.is_empty()
+        && let Some(target) = woken
+        && draft.open_incident(target.number).is_some()
+    {
+        draft.emit(Fact::IncidentRestored { number: target.number, by: user, at: draft.now });
+        if target.hold.is_some() {
+            hold::recheck(draft, target.number);
+        }
+        restored.push(target.number);
+    }
+    draft.emit(Fact::ActionUndone { by: user, at: draft.now });
+    Ok(CommandOutput::Undone(Box::new(UndoResult {
+        what: action.what,
+        at: action.at,
+        restored,
+        left,
+        cover: None,
+    })))
+}
+
+/// The incident that the others were merged into.
+fn merge_target(draft: &Draft, action: &LastAction) -> Option<IncidentNumber> {
+    let into = |before: &UndoState| match draft.incident(before.number)?.status {
+        Status::Resolved { reason: ResolveReason::Merged { into }, .. } => Some(into),
+        _ => None,
+    };
+    action.before.iter().filter(|_| action.what == ActionKind::Merge).find_map(into)
+}
+
+/// The target of a merge, if the merge ended its hold or acknowledgment and nobody has changed it since.
+fn released_target(draft: &Draft, action: &LastAction, target: Option<IncidentNumber>) -> Option<UndoState> {
+    let before = action.before.iter().find(|before| Some(before.number) == target)?;
+    let incident = draft.open_incident(before.number).filter(|incident| incident.hold.is_none())?;
+    check_untouched(incident, action).ok()?;
+    check_assignees(draft, before).ok()?;
+    Some(before.clone())
+}
+
+/// The user's last action, if it can be undone.
+fn last_action(draft: &Draft, user: UserId) -> Result<Arc<LastAction>, Rejection> {
+    let action = draft.state.last_actions.get(&user).cloned();
+    let action = action.ok_or_else(|| {
+        cannot_undo("nothing to undo: no recent action was found, or it has already been undone".into())
+    })?;
+    let what = action.what.phrase();
+    if !action.what.is_undoable() {
+        let error = format!("your last action was to {what}, which cannot be undone");
+        return Err(cannot_undo(error));
+    }
+    if draft.now.since(action.at) > UNDO_WITHIN {
+        let minutes = UNDO_WITHIN.as_secs() / 60;
+        let error = format!(
+            "your last action was to {what} at {}, but actions can only be undone within {minutes} minutes",
+            action.at.to_iso()
+        );
+        return Err(cannot_undo(error));
+    }
+    Ok(action)
+}
+
+pub(crate) fn cannot_undo(reason: String) -> Rejection {
+    Rejection::CannotUndo { reason: reason.into() }
+}
+
+fn reason_text(draft: &Draft, left: &NotUndone) -> String {
+    let number = left.number;
+    match left.why {
+        NotUndoneReason::ActedSince(Agent::User(id)) => {
+            let name = draft.state.user_name(id).map_or("a deleted user", |name| name);
+            format!("{name} has since acted on incident #{number}")
+        }
+        NotUndoneReason::ActedSince(_) => format!("incident #{number} has changed since then"),
+        NotUndoneReason::Gone => format!("incident #{number} is archived"),
+        NotUndoneReason::TargetClosed(into) => {
+            format!("incident #{number} was merged into #{into}, which is no longer open")
+        }
+        NotUndoneReason::KeyTaken(other) => {
+            format!("incident #{other} now has the same dedup key as incident #{number}")
+        }
+        NotUndoneReason::Removed => {
+            format!("a previous assignee or escalation policy of incident #{number} has been deleted")
+        }
+    }
+}
+
+fn restore(draft: &mut Draft, action: &LastAction, before: &UndoState) -> Result<(), NotUndoneReason> {
+    let number = before.number;
+    let incident = draft.incident(number).cloned().ok_or(NotUndoneReason::Gone)?;
+    check_untouched(&incident, action)?;
+    check_assignees(draft, before)?;
+    check_key(draft, &incident)?;
+    if action.what == ActionKind::Merge {
+        return_alerts(draft, action, &incident)?;
+    }
+    draft.emit(Fact::IncidentRestored { number, by: action.by, at: draft.now });
+    let emptied = |incident: &Arc<Incident>| {
+        let mut here = incident.alerts.iter().filter(|alert| alert.moved.is_none()).peekable();
+        here.peek().is_some() && here.all(|alert| !alert.is_open())
+    };
+    if draft.open_incident(number).is_some_and(emptied) {
+        // Its sender has resolved it since.
+        let by = Agent::Service(incident.service);
+        events::resolve(draft, number, by, ResolveReason::AlertsResolved);
+    }
+    if before.hold.is_some() {
+        hold::recheck(draft, number);
+    } else {
+        page_again(draft, number, before, action.at);
+    }
+    Ok(())
+}
+
+/// Another open incident may have taken its incident key.
+fn check_key(draft: &Draft, incident: &Incident) -> Result<(), NotUndoneReason> {
+    let Some(key) = &incident.incident_key else { return Ok(()) };
+    match draft.state.open_keys.get(&(incident.service, key.clone())) {
+        Some(other) if *other != incident.number => Err(NotUndoneReason::KeyTaken(*other)),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Fails if anybody acted on the incident after the action. Effects of the action itself, at the same instant, do not
+/// count.
+fn check_untouched(incident: &Incident, action: &LastAction) -> Result<(), NotUndoneReason> {
+    let Some(acted) = incident.acted else { return Ok(()) };
+    let mine = matches!(acted.by, Agent::Service(_)) || acted.by == Agent::User(action.by);
+    if acted.at > action.at || (acted.at == action.at && !mine) {
+        return Err(NotUndoneReason::ActedSince(acted.by));
+    }
+    Ok(())
+}
+
+/// The earlier assignees and policy must still exist.
+fn check_assignees(draft: &Draft, before: &UndoState) -> Result<(), NotUndoneReason> {
+    let user = |user| draft.state.users.contains_key(&user);
+    let users = before.assignments.iter().all(|assignment| user(assignment.user));
+    let policy = draft.state.policies.contains_key(&before.policy);
+    if users && policy { Ok(()) } else { Err(NotUndoneReason::Removed) }
+}
+
+/// Returns merged alerts. The target keeps its own, and is resolved if none of them is open.
+fn return_alerts(draft: &mut Draft, action: &LastAction, source: &Incident) -> Result<(), NotUndoneReason> {
+    let Status::Resolved { reason: ResolveReason::Merged { into }, .. } = source.status else {
+        return Err(NotUndoneReason::ActedSince(source.status_changed_by));
+    };
+    let target = draft.open_incident(into).cloned().ok_or(NotUndoneReason::TargetClosed(into))?;
+    let (to, by) = (source.number, Agent::User(action.by));
+    draft.emit(Fact::AlertsReturned { from: into, to, by, at: draft.now });
+    super::merge::take_back(draft, by, &target, to);
+    let own: Vec<_> = match draft.open_incident(into) {
+        Some(target) => target.alerts.iter().filter(|alert| alert.moved.is_none()).cloned().collect(),
+        None => Vec::new(),
+    };
+    if !own.is_empty() && own.iter().all(|alert| !alert.is_open()) {
+        events::resolve(draft, into, Agent::Service(target.service), ResolveReason::AlertsResolved);
+    }
+    Ok(())
+}
+
+/// Plans the messages that the action had cancelled. Sent ones are not repeated.
+fn page_again(draft: &mut Draft, number: IncidentNumber, before: &UndoState, since: Timestamp) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    if !escalation::is_triggered(incident) {
+        return;
+    }
+    let pages = &before.escalation.pages;
+    if pages.is_empty() && !before.escalation.is_out_of_levels() {
+        // It was acknowledged in the batch that opened or escalated it, so nobody has been paged yet.
+        return draft.page_later(number, Purpose::Triggered);
+    }
+    let raised = |entry: &LogEntry| entry.what == LogEntryKind::UrgencyChanged { urgency: Urgency::High };
+    if incident.timeline.iter().rev().take_while(|entry| entry.at > since).any(raised) {
+        // Earlier pages used the rules for low urgency.
+        let incident = incident.clone();
+        return urgency::page_again(draft, &incident);
+    }
+    page::resume(draft, number, pages);
+    let waits = |page: &LevelPage| page.state != PageState::Unreached;
+    let in_vain = |incident: &Arc<Incident>| !incident.escalation.pages.iter().any(waits);
+    if pages.iter().any(waits) && draft.open_incident(number).is_some_and(in_vain) {
+        // The users to page have lost their contact methods.
+        escalation::escalate_unreached(draft, number, UnreachedReason::NoContactMethod);
+    }
+}

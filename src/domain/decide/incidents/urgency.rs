@@ -1,0 +1,168 @@
+//! Changes the urgency of open incidents: by hand, by support hours, and for more severe events.
+
+use std::sync::Arc;
+
+use super::acknowledgement;
+use crate::access::actor::Agent;
+use crate::decide::draft::Draft;
+use crate::decide::paging::escalation;
+use crate::event::Severity;
+use crate::event::rule::AmendedFields;
+use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::{
+    Alert, CancelReason, EscalateReason, HoldReason, Incident, LogEntryKind, Status, UnacknowledgeReason,
+};
+use crate::notification::purpose::Purpose;
+use crate::user::Urgency;
+
+/// Changes the urgency. If it is raised, assignees who have not acknowledged are paged by their high-urgency rules, and
+/// notifications planned for low urgency are cancelled. If it is lowered, pages stay as they are.
+pub(super) fn change(draft: &mut Draft, number: IncidentNumber, by: Agent, urgency: Urgency) {
+    let Some(incident) = draft.open_incident(number).filter(|incident| incident.urgency != urgency).cloned()
+    else {
+        return;
+    };
+    draft.emit(Fact::UrgencyChanged { number, by, urgency, at: draft.now });
+    if urgency == Urgency::High {
+        page_again(draft, &incident);
+    }
+}
+
+/// Pages the assignees again, if they were paged and nobody has acknowledged.
+pub(super) fn page_again(draft: &mut Draft, incident: &Incident) {
+    let (number, at) = (incident.number, draft.now);
+    let paged = !incident.escalation.pages.is_empty() && !incident.assignments.is_empty();
+    if escalation::is_triggered(incident) && paged {
+        draft.emit(Fact::PagesRecalled { number, reason: CancelReason::UrgencyRaised, at });
+        draft.page_later(number, Purpose::Escalated);
+    }
+}
+
+/// Applies the change at the start or end of the support hours.
+pub(crate) fn apply_scheduled(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number).cloned() else { return };
+    let Some(due) = incident.urgency_change else { return };
+    change(draft, number, Agent::Service(incident.service), due.to);
+    let service = draft.state.services.get(&incident.service);
+    let next = service.and_then(|service| service.next_urgency_change(due.to, draft.now));
+    draft.emit(Fact::UrgencyScheduled { number, change: next, at: draft.now });
+}
+
+/// The highest severity of the incident's alerts; `None` without alerts.
+pub(crate) fn max_severity(incident: &Incident) -> Option<Severity> {
+    incident.alerts.iter().filter(|alert| alert.moved.is_none()).map(Alert::severity).min()
+}
+
+/// Whether a repeat is more severe than the alert was. A suppressed repeat does not count unless the incident itself is
+/// suppressed, so that the next repeat that is not suppressed still raises the severity.
+pub(crate) fn is_more_severe(
+    draft: &Draft,
+    number: IncidentNumber,
+    alert: u32,
+    severity: Severity,
+    suppressed: bool,
+) -> bool {
+    let Some(incident) = draft.open_incident(number) else { return false };
+    let silent = incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Suppressed);
+    let known = incident.alerts.get(alert as usize);
+    known.is_some_and(|alert| severity < alert.severity()) && (silent || !suppressed)
+}
+
+/// Records a higher severity of an alert.
+pub(crate) fn record_severity(draft: &mut Draft, number: IncidentNumber, alert: u32, severity: Severity) {
+    let Some(incident) = draft.incident(number).cloned() else { return };
+    let Some(known) = incident.alerts.get(alert as usize).filter(|known| severity < known.severity()) else {
+        return;
+    };
+    let before = known.amended.as_deref().cloned().unwrap_or_default();
+    let amended = Box::new(AmendedFields { severity: Some(severity), ..before });
+    draft.emit(Fact::AlertAmended { number, alert, amended, at: draft.now });
+    // The fact also sets the title that a rule wrote; keep one that a user has set since.
+    if draft.incident(number).is_some_and(|now| now.title != incident.title) {
+        let (by, title) = (Agent::Service(incident.service), incident.title.clone());
+        draft.emit(Fact::TitleChanged { number, by, title, at: draft.now });
+    }
+}
+
+/// Whether an event of this severity raises the urgency: it is more severe than `before`, and the service's urgency
+/// depends on the severity at present.
+pub(crate) fn raises_urgency(
+    draft: &Draft,
+    incident: &Incident,
+    before: Option<Severity>,
+    severity: Severity,
+) -> bool {
+    let worse = before.is_none_or(|before| severity < before);
+    let service = draft.state.services.get(&incident.service);
+    worse
+        && incident.is_open()
+        && incident.urgency == Urgency::Low
+        && service.is_some_and(|service| {
+            service.urgency_rule.follows_severity()
+                && service.urgency(Some(severity), draft.now) == Urgency::High
+        })
+}
+
+/// Raises the urgency if an event is more severe than all before it. Then the assignees are paged again, or those who
+/// acknowledged are reminded, once. A snooze ends. A held incident stays held, and pages with the new urgency later.
+pub(crate) fn raise(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    before: Option<Severity>,
+    severity: Severity,
+    by: Agent,
+) {
+    let raised = |incident: &&Arc<Incident>| raises_urgency(draft, incident, before, severity);
+    let Some(incident) = draft.open_incident(number).filter(raised).cloned() else { return };
+    let at = draft.now;
+    draft.emit(Fact::UrgencyChanged { number, by, urgency: Urgency::High, at });
+    // As for a new incident, the end of the support hours may lower it again.
+    let service = draft.state.services.get(&incident.service);
+    let next = service.and_then(|service| service.next_urgency_change(Urgency::High, at));
+    if next != incident.urgency_change {
+        draft.emit(Fact::UrgencyScheduled { number, change: next, at });
+    }
+    if incident.hold.is_some() {
+        return;
+    }
+    if incident.snoozed && draft.state.has_format_8() {
+        // Whoever snoozed a warning has not agreed to sleep through a critical alert.
+        acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::UrgencyRaised);
+    } else if incident.status == Status::Acknowledged {
+        acknowledgement::remind(draft, number);
+    } else if incident.escalation.is_out_of_levels() {
+        // All levels have been paged already, so the policy starts over.
+        draft.emit(Fact::PagesRecalled { number, reason: CancelReason::UrgencyRaised, at });
+        escalation::enter_level(draft, number, 1, 0, EscalateReason::Requested, by);
+    } else {
+        page_again(draft, &incident);
+    }
+}
+
+/// Triggers an incident again if it was acknowledged at low urgency, because its responder may not know that it got worse.
+pub(crate) fn reminder_failed(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    if was_raised_since_acknowledgment(incident) && draft.state.has_format_8() {
+        let by = Agent::Service(incident.service);
+        draft.flush_repeats(number);
+        acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::UrgencyRaised);
+    }
+}
+
+/// Whether it is acknowledged, and an event has raised its urgency since.
+pub(crate) fn was_raised_since_acknowledgment(incident: &Incident) -> bool {
+    if incident.status != Status::Acknowledged {
+        return false;
+    }
+    for entry in incident.timeline.iter().rev() {
+        match entry.what {
+            LogEntryKind::UrgencyChanged { urgency } => {
+                return urgency == Urgency::High && matches!(entry.agent, Agent::Integration(_));
+            }
+            LogEntryKind::Acknowledged | LogEntryKind::Snoozed { .. } => return false,
+            _ => {}
+        }
+    }
+    false
+}

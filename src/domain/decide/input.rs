@@ -1,0 +1,80 @@
+//! Inputs of the incidents stage.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use uuid::Uuid;
+
+use crate::command::Command;
+use crate::event::change_event::IncomingChange;
+use crate::event::routing_key::RoutingKey;
+use crate::event::{DedupKey, Event, EventAddress};
+use crate::id::IncidentNumber;
+use crate::notify;
+use crate::service::heartbeat::Ping;
+use crate::system::clock_step::ClockStep;
+
+/// One input. Timers are not inputs: every batch also decides whatever is due at `now`.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Input {
+    Event(Event),
+    Ping(Ping),
+    Change(Box<IncomingChange>),
+    Command(Box<Command>),
+    /// A fact of the notify stage.
+    Notify(notify::Fact),
+    /// A process opened a door.
+    DoorRegistered {
+        door: Uuid,
+        process: Uuid,
+        at: Timestamp,
+        /// Whether it carries events from an outage buffer.
+        is_replay: bool,
+    },
+    /// A closed door has been fully read.
+    DoorDrained {
+        door: Uuid,
+    },
+    /// A closed incident is in the archive.
+    Archived {
+        number: IncidentNumber,
+        revision: u32,
+    },
+    /// An input that cannot be processed. It is quarantined in its journal.
+    Poison(Poison),
+    /// The store was restored from a backup.
+    Restored,
+    /// This process can read the store again after an outage.
+    StoreRecovered,
+    /// This process has seen its wall clock go back.
+    ClockSetBack(ClockStep),
+}
+
+/// An input that the rules cannot process.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Poison {
+    pub address: EventAddress,
+    /// The command's id; `None` for an event.
+    pub command_id: Option<Uuid>,
+    /// The event's routing key, if it could be read.
+    pub routing_key: Option<RoutingKey>,
+    pub reason: Arc<str>,
+    /// Set if the event is a trigger, or may be one.
+    pub trigger: Option<FailedTrigger>,
+    /// Whether paging the service's on-call user about it has failed as well.
+    pub needs_last_resort: bool,
+}
+
+impl Poison {
+    pub fn new(address: EventAddress, reason: impl Into<Arc<str>>) -> Self {
+        let reason = reason.into();
+        Self { address, command_id: None, routing_key: None, reason, trigger: None, needs_last_resort: false }
+    }
+}
+
+/// What is needed to page someone about a trigger.
+#[derive(Clone, PartialEq, Debug)]
+pub struct FailedTrigger {
+    pub summary: Arc<str>,
+    pub dedup_key: Option<DedupKey>,
+}

@@ -1,0 +1,103 @@
+//! What came of the latest messages to a contact method, a team channel or a subscription.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+
+use super::publish;
+use crate::decide::draft::Draft;
+use crate::fact::Fact;
+use crate::id::ContactMethodId;
+use crate::incident::NotifyOutcome;
+use crate::notification::notice::Notice;
+use crate::notification::recipient::Recipient;
+use crate::notification::team_channel::TeamChannel;
+use crate::user::channel::PUSH_SUBSCRIPTION_GONE;
+use crate::user::consent::{Consent, ConsentChange};
+use crate::user::{Channel, ContactHealth, ContactMethod};
+
+/// The same result is recorded again only after this time, so that pages do not double the journal.
+const RECORD_EVERY: Duration = Duration::from_secs(3600);
+/// A failure for another reason: providers may put ids into their texts.
+const RECORD_REASON_EVERY: Duration = Duration::from_secs(60);
+
+/// Which results are recorded.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Recorded {
+    /// Each: somebody waits for it.
+    Always,
+    /// Another one than the last, or the first for an hour.
+    News,
+}
+
+pub(crate) fn record_outcome(
+    draft: &mut Draft,
+    (recipient, id): (Recipient, ContactMethodId),
+    outcome: &NotifyOutcome,
+    recorded: Recorded,
+) {
+    let now = draft.now;
+    match recipient {
+        Recipient::User(user) => {
+            let method = draft.state.users.get(&user).and_then(|user| user.contact_method(id));
+            let Some(method) = method else { return };
+            if method.channel == Channel::WebPush && is_subscription_gone(outcome) {
+                draft.emit(Fact::ContactMethodRemoved { user, id });
+                crate::decide::paging::page::notify(draft, user, Notice::PushFailed(id));
+            } else if let Some(health) = changed(&method.health, outcome, recorded, now) {
+                // Browsers end subscriptions without a word to their users.
+                let is_told =
+                    method.channel == Channel::WebPush && health.has_failed() && !method.health.has_failed();
+                let method = Box::new(ContactMethod { health, ..method.clone() });
+                draft.emit(Fact::ContactMethodSet { user, method });
+                if is_told {
+                    crate::decide::paging::page::notify(draft, user, Notice::PushFailed(id));
+                }
+            }
+        }
+        Recipient::TeamChannel(id) => {
+            if let Some(team) = draft.state.team_channels.get(&id)
+                && let Some(health) = changed(&team.health, outcome, recorded, now)
+            {
+                draft.emit(Fact::ObjectSaved(TeamChannel { health, ..(**team).clone() }.stored()));
+            }
+        }
+        Recipient::Subscription(id) => publish::record_outcome(draft, id, outcome),
+    }
+}
+
+fn is_subscription_gone(outcome: &NotifyOutcome) -> bool {
+    matches!(outcome, NotifyOutcome::Failed { reason } if reason.ends_with(PUSH_SUBSCRIPTION_GONE))
+}
+
+/// `None`: nothing is to be recorded.
+fn changed(
+    old: &ContactHealth,
+    outcome: &NotifyOutcome,
+    recorded: Recorded,
+    now: Timestamp,
+) -> Option<ContactHealth> {
+    let failed = |reason: &Arc<str>, is_unconfirmed| ContactHealth {
+        failed_at: Some(now),
+        failure: Some(Arc::clone(reason)),
+        is_unconfirmed,
+        ..old.clone()
+    };
+    let health = match outcome {
+        NotifyOutcome::Sent { .. } => {
+            // A START was missed. A page shows less: it may have been on its way before the STOP.
+            let is_lifted = recorded == Recorded::Always && old.opted_out_at().is_some();
+            let consent =
+                is_lifted.then_some(ConsentChange { at: now, consent: Consent::Given }).or(old.consent);
+            ContactHealth { consent, sent_at: Some(now), failure: None, is_unconfirmed: false, ..old.clone() }
+        }
+        NotifyOutcome::Failed { reason } | NotifyOutcome::Undelivered { reason, .. } => failed(reason, false),
+        NotifyOutcome::Unknown { reason } => failed(reason, true),
+    };
+    let latest = if health.failure.is_none() { old.sent_at } else { old.failed_at };
+    let kind = |health: &ContactHealth| (health.failure.is_some(), health.is_unconfirmed);
+    let wait = if health.failure == old.failure { RECORD_EVERY } else { RECORD_REASON_EVERY };
+    let is_known = kind(&health) == kind(old) && latest.is_some_and(|at| now.since(at) < wait);
+    (recorded == Recorded::Always || !is_known).then_some(health)
+}

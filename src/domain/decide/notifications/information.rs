@@ -1,0 +1,168 @@
+//! Messages that say how an incident stands, and page nobody: posts in team channels, and what users' rules ask for when it
+//! is acknowledged or resolved. Decided at the end of a batch, so that each reader gets one.
+
+use std::collections::BTreeSet;
+
+use crate::decide::draft::Draft;
+use crate::decide::paging::page;
+use crate::fact::Fact;
+use crate::id::{IncidentNumber, ObjectId, UserId};
+use crate::incident::responder::Reply;
+use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
+use crate::notification::notice::Notice;
+use crate::notification::purpose::{Audience, Purpose};
+use crate::notification::recipient::Recipient;
+use crate::state::State;
+use crate::user::Occasion;
+use crate::user::subscription::Topic;
+
+pub(crate) fn decide(draft: &mut Draft, before: &State) {
+    let changed: BTreeSet<IncidentNumber> = draft.facts().iter().filter_map(changed_incident).collect();
+    for number in changed {
+        let Some(new) = draft.incident(number).cloned() else { continue };
+        let old = before.incidents.get(&number).map(|old| &**old);
+        post(draft, old, &new);
+        // Whoever has never heard of it needs no all-clear.
+        if let Some(old) = old.filter(|old| old.status != new.status) {
+            tell_users(draft, old, &new);
+            if is_over(old) && new.is_open() && draft.state.has_format_7() {
+                announce_reopening(draft, old, &new);
+            }
+        }
+    }
+}
+
+/// The incident whose level or status a fact may change.
+fn changed_incident(fact: &Fact) -> Option<IncidentNumber> {
+    let (Fact::LevelEntered { number, .. }
+    | Fact::IncidentAcknowledged { number, .. }
+    | Fact::SnoozeResumed { number, .. }
+    | Fact::IncidentUnacknowledged { number, .. }
+    | Fact::IncidentResolved { number, .. }
+    | Fact::IncidentRestored { number, .. }) = fact
+    else {
+        return None;
+    };
+    Some(*number)
+}
+
+/// A team channel gets a post when the escalation first comes to it, and then for each change of status, unless that post
+/// changes by itself.
+fn post(draft: &mut Draft, old: Option<&Incident>, new: &Incident) {
+    if draft.state.team_channels.is_empty() {
+        return;
+    }
+    let told = old.map(|old| channels(&draft.state, old)).unwrap_or_default();
+    let has_news = old.is_some_and(|old| old.status != new.status);
+    let mut all: BTreeSet<ObjectId> = channels(&draft.state, new).union(&told).copied().collect();
+    let is_over = has_news && is_over(new);
+    if is_over {
+        all.extend(audience_channels(&draft.state, new));
+    }
+    // An edit to the first post would go unnoticed above the status updates.
+    let needs_new_post = is_over && new.latest_update().is_some();
+    for id in all {
+        let Some(team) = draft.state.team_channels.get(&id).cloned() else { continue };
+        if !told.contains(&id) || needs_new_post || (has_news && !team.channel.spec().updates) {
+            page::tell_team(draft, &team, Some(new), Purpose::Post);
+        }
+    }
+}
+
+/// Whether the problem has ended. After a merge, it continues in another incident.
+fn is_over(incident: &Incident) -> bool {
+    matches!(incident.status, Status::Resolved { reason, .. } if !matches!(reason, ResolveReason::Merged { .. }))
+}
+
+/// The team channels that get an incident's status updates.
+pub fn audience_channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
+    let mut found = channels(state, incident);
+    found.extend(incident.merged.iter().flat_map(|source| &source.team_channels));
+    found.retain(|id| state.team_channels.contains_key(id));
+    found
+}
+
+/// The users who get an incident's status updates: its own subscribers, then those of its services and teams.
+pub fn audience_users(state: &State, incident: &Incident) -> Vec<UserId> {
+    let own = incident.subscribers.iter().copied().filter(|user| state.users.contains_key(user));
+    let standing = state.users.values().filter(|user| {
+        !incident.subscribers.contains(&user.id) && user.subscribes_to(Topic::StatusUpdates, state, incident)
+    });
+    own.chain(standing.map(|user| user.id)).collect()
+}
+
+/// Subscribers of a service or team hear of a resolution only after a status update. Otherwise every short alert would
+/// reach them.
+fn resolution_subscribers(state: &State, incident: &Incident) -> BTreeSet<UserId> {
+    if !is_over(incident) {
+        BTreeSet::new()
+    } else if incident.latest_update().is_some() {
+        audience_users(state, incident).into_iter().collect()
+    } else {
+        incident.subscribers.iter().copied().collect()
+    }
+}
+
+/// Those of the levels of its policy that an incident has entered, and those in which it was posted.
+fn channels(state: &State, incident: &Incident) -> BTreeSet<ObjectId> {
+    let mut rules = state.policies.get(&incident.policy).map(|policy| &*policy.rules).unwrap_or_default();
+    let mut found = BTreeSet::new();
+    for entry in incident.timeline.iter().rev() {
+        match &entry.what {
+            LogEntryKind::Escalated { level, .. } => {
+                let rule = usize::from(*level).checked_sub(1).and_then(|index| rules.get(index));
+                found.extend(rule.into_iter().flat_map(|rule| &rule.channels));
+            }
+            // Earlier levels belong to another policy.
+            LogEntryKind::PolicyChanged { .. } => rules = &[],
+            LogEntryKind::Informed { to: Audience::TeamChannel { id, .. }, .. } => _ = found.insert(*id),
+            _ => {}
+        }
+    }
+    found
+}
+
+fn tell_users(draft: &mut Draft, old: &Incident, new: &Incident) {
+    let on = match new.status {
+        Status::Triggered => return,
+        Status::Acknowledged => Occasion::Acknowledged,
+        Status::Resolved { .. } => Occasion::Resolved,
+    };
+    let responsible: BTreeSet<UserId> = old.participants().collect();
+    let subscribers = resolution_subscribers(&draft.state, new);
+    for id in responsible.union(&subscribers).filter(|id| new.status_changed_by.user() != Some(**id)) {
+        let Some(user) = draft.state.users.get(id).cloned() else { continue };
+        let mut methods = Vec::new();
+        if responsible.contains(id) {
+            methods.extend(user.rules_for(on, new.urgency).map(|rule| rule.contact_method));
+        }
+        if subscribers.contains(id) {
+            methods.extend(page::first_written_methods(&user, new.urgency));
+        }
+        page::tell_user(draft, &user, Some(new), Purpose::StatusChange, |method| {
+            methods.contains(&method.id)
+        });
+    }
+}
+
+/// Notifies the lead, the responders and everyone who got the resolution, unless they are being paged.
+fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
+    let joined = old.responders.iter().filter(|responder| responder.reply == Reply::Joined);
+    let mut users = resolution_subscribers(&draft.state, old);
+    users.extend(old.lead.into_iter().chain(joined.map(|responder| responder.user)));
+    users.retain(|user| new.assignments.iter().all(|assignment| assignment.user != *user));
+    for user in users {
+        page::notify_promptly(draft, user, Notice::Reopened(new.number));
+    }
+}
+
+/// The recipient as timelines name it; `None`: it was deleted, or timelines do not show it.
+pub(crate) fn audience(state: &State, recipient: Recipient) -> Option<Audience> {
+    match recipient {
+        Recipient::User(id) => state.users.contains_key(&id).then_some(Audience::User(id)),
+        Recipient::TeamChannel(id) => {
+            Some(Audience::TeamChannel { id, name: state.team_channels.get(&id)?.name.clone() })
+        }
+        Recipient::Subscription(_) => None,
+    }
+}

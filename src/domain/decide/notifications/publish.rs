@@ -1,0 +1,72 @@
+//! Events for the objects that subscribe to them: decided at the end of a batch, by what has changed.
+
+use imbl::ordmap::DiffItem;
+
+use crate::decide::draft::Draft;
+use crate::fact::{Fact, PublishedEvent};
+use crate::id::{ObjectId, TeamId};
+use crate::incident::NotifyOutcome;
+use crate::incident::event_type::IncidentEvent;
+use crate::notification::purpose::Purpose;
+use crate::state::State;
+use crate::state::subscribers::Subscriber;
+
+/// The notify stage plans all messages of a fact in one entry, so a fact takes no more events beyond this many messages.
+const MESSAGES_PER_FACT: usize = 16;
+
+/// Publishes what has happened to incidents since `before`.
+pub(crate) fn decide(draft: &mut Draft, before: &State) {
+    if draft.state.webhooks.is_empty() {
+        return;
+    }
+    let (now, state) = (draft.now, draft.state.clone());
+    let subscribers: Vec<(ObjectId, &dyn Subscriber)> =
+        state.subscribers().filter(|(_, it)| it.endpoint().is_on(now)).collect();
+    if subscribers.is_empty() {
+        return;
+    }
+    // Many incidents at once mostly have the same subscribers: these share facts.
+    let mut published: Vec<(Vec<ObjectId>, Vec<_>)> = Vec::new();
+    for change in before.incidents.diff(&state.incidents) {
+        let (old, new) = match change {
+            DiffItem::Add(_, new) => (None, new),
+            DiffItem::Update { old: (_, old), new: (_, new) } => (Some(&**old), new),
+            DiffItem::Remove(..) => continue,
+        };
+        let teams: Vec<TeamId> = state.teams.referrers(new.policy).map(|team| team.id).collect();
+        for event in IncidentEvent::since(old, new) {
+            let wants = |(_, it): &&(ObjectId, &dyn Subscriber)| it.wants(event.what, new, &teams);
+            let to: Vec<ObjectId> = subscribers.iter().filter(wants).map(|(id, _)| *id).collect();
+            let event = PublishedEvent(Some(new.number), Purpose::Event(event));
+            match published.last_mut() {
+                Some((same, events)) if *same == to && events.len() * to.len() < MESSAGES_PER_FACT => {
+                    events.push(event);
+                }
+                Some(_) | None => published.push((to, vec![event])),
+            }
+        }
+    }
+    for (to, events) in published.into_iter().filter(|(to, _)| !to.is_empty()) {
+        draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: now });
+    }
+}
+
+/// Sends a test message.
+pub(crate) fn ping(draft: &mut Draft, to: ObjectId) {
+    if let Some(team) = draft.state.team_channels.get(&to).cloned() {
+        return crate::decide::paging::page::tell_team(draft, &team, None, Purpose::Ping);
+    }
+    let (to, events) = (vec![to], vec![PublishedEvent(None, Purpose::Ping)]);
+    draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: draft.now });
+}
+
+/// Counts messages that were given up. After too many, the subscriber is disabled for a time.
+pub(super) fn record_outcome(draft: &mut Draft, id: ObjectId, outcome: &NotifyOutcome) {
+    let changed = draft.state.subscriber(id).and_then(|subscriber| {
+        let endpoint = subscriber.endpoint().after(outcome, draft.now)?;
+        Some(subscriber.with_endpoint(endpoint))
+    });
+    if let Some(subscriber) = changed {
+        draft.emit(Fact::ObjectSaved(subscriber));
+    }
+}

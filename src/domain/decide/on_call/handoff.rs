@@ -1,0 +1,76 @@
+//! Tells the next user at a handoff what is open, and passes the note of the last one on. Nothing of either, no message.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use crate::decide::draft::Draft;
+use crate::decide::paging::page;
+use crate::fact::Fact;
+use crate::id::{ScheduleId, UserId};
+use crate::notification::notice::Notice;
+use crate::on_call::handoff::HandoffNote;
+use crate::on_call::policy::Target;
+use crate::state::{OpenCount, State};
+
+/// Whether the next handoff has a summary or an announcement, as things stand. Only then must it be watched for.
+pub(super) fn is_expected(state: &State, schedule: ScheduleId) -> bool {
+    waiting_note(state, schedule).is_some()
+        || has_open_incidents(state, schedule)
+        || state.team_channels.referrers(schedule).next().is_some()
+}
+
+/// The schedules that are not watched, and have got something to hand over by the facts so far.
+pub(super) fn newly_expected(draft: &Draft) -> BTreeSet<ScheduleId> {
+    let (state, mut policies, mut found) = (&draft.state, BTreeSet::new(), BTreeSet::new());
+    if state.schedules.is_empty() {
+        return found;
+    }
+    for fact in draft.facts() {
+        match fact {
+            Fact::IncidentOpened(opened) => _ = policies.insert(opened.policy),
+            Fact::IncidentReopened { number, .. } | Fact::IncidentRestored { number, .. } => {
+                policies.extend(state.incidents.get(number).map(|incident| incident.policy));
+            }
+            Fact::HandoffNoteSet { schedule, .. } => _ = found.insert(*schedule),
+            _ => {}
+        }
+    }
+    for rule in policies.iter().filter_map(|id| state.policies.get(id)).flat_map(|policy| &policy.rules) {
+        found.extend(rule.targets.iter().filter_map(Target::schedule));
+    }
+    found.retain(|id| !state.shift_watches.contains_key(id));
+    found
+}
+
+pub(super) fn summarise(draft: &mut Draft, schedule: ScheduleId, to: UserId, at: Timestamp) {
+    let note = waiting_note(&draft.state, schedule).filter(|note| note.by != to);
+    let note = note.map(|note| Arc::new(HandoffNote { passed_on_at: Some(at), ..(**note).clone() }));
+    let is_wanted = draft.state.users.get(&to).is_some_and(|user| !user.preferences.mutes_shift_notices);
+    // What a colleague has written is never muted.
+    if note.is_some() || (is_wanted && has_open_incidents(&draft.state, schedule)) {
+        page::notify(draft, to, Notice::Handoff { schedule, at });
+    }
+    if note.is_some() {
+        draft.emit(Fact::HandoffNoteSet { schedule, note });
+    }
+}
+
+/// Posts a handoff to the team channels that follow the schedule.
+pub(super) fn announce(draft: &mut Draft, schedule: ScheduleId, at: Timestamp) {
+    for channel in draft.state.team_channels.referrers(schedule).cloned().collect::<Vec<_>>() {
+        page::notify_team(draft, &channel, Notice::HandoffAnnouncement { schedule, at });
+    }
+}
+
+fn waiting_note(state: &State, schedule: ScheduleId) -> Option<&Arc<HandoffNote>> {
+    state.handoff_notes.get(&schedule).filter(|note| note.passed_on_at.is_none())
+}
+
+fn has_open_incidents(state: &State, schedule: ScheduleId) -> bool {
+    let mut services =
+        state.policies.referrers(schedule).flat_map(|policy| state.services.referrers(policy.id));
+    services
+        .any(|service| state.open_counts.get(&service.id).is_some_and(|count| *count != OpenCount::default()))
+}

@@ -1,0 +1,110 @@
+//! Keeps the previous version of everything that a command has changed in a way that would alter the past.
+
+use std::collections::BTreeSet;
+
+use pd_base::kind::Kind;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+
+use crate::decide::draft::{Draft, Savepoint};
+use crate::fact::Fact;
+use crate::id::{PolicyId, ScheduleId, UserId};
+use crate::object::Object as _;
+use crate::on_call::history::{HISTORY_KEPT_FOR, NewVersions};
+use crate::span::Span;
+use crate::state::State;
+
+pub(crate) fn keep_past(draft: &mut Draft, before: &Savepoint) {
+    let (old, new) = (before.state(), &draft.state);
+    if !new.has_format_7() || mutants::is(Mutant::PastRewritten) {
+        return;
+    }
+    // Overrides and time off that start now also start at the whole second.
+    let until = draft.now.whole_second();
+    let Changed { schedules, policies, users } = Changed::between(old, new);
+    let time_off_differs =
+        |user: &UserId| old.time_off_before(*user, until) != new.time_off_before(*user, until);
+    let versions = NewVersions {
+        until,
+        expired_before: until.minus(HISTORY_KEPT_FOR),
+        schedules: schedules.into_iter().filter_map(|id| schedule_to_keep(old, new, id, until)).collect(),
+        policies: policies.into_iter().filter(|id| policy_differs(old, new, *id, until)).collect(),
+        users: users.into_iter().filter(|id| user_differs(old, new, *id, until)).collect(),
+        time_off: new.absences.changed_since(&old.absences).filter(time_off_differs).collect(),
+    };
+    if versions.is_empty() {
+        return;
+    }
+    let fact = Fact::VersionsKept(Box::new(versions));
+    if old.has_format_7() {
+        draft.emit_first(before, fact);
+    } else {
+        // The upgrade changes only how stand-ins are chosen, and no new fact may precede it.
+        draft.emit(fact);
+    }
+}
+
+/// The objects whose past may have changed. The IDs of other objects may be among them.
+#[derive(Default)]
+struct Changed {
+    schedules: BTreeSet<ScheduleId>,
+    policies: BTreeSet<PolicyId>,
+    users: BTreeSet<UserId>,
+}
+
+impl Changed {
+    fn between(old: &State, new: &State) -> Self {
+        let mut changed = Self::default();
+        if old.format != new.format {
+            changed.schedules.extend(old.schedules.keys());
+        }
+        for (kind, id) in new.changed_objects(old) {
+            if kind == Kind::Schedule {
+                changed.schedules.insert(id.into());
+            } else if kind == Kind::Policy {
+                changed.policies.insert(id.into());
+                let versions = [old, new].map(|state| state.policies.get(&PolicyId::from(id)));
+                let targets = versions.into_iter().flatten().flat_map(|policy| policy.references());
+                changed.schedules.extend(targets.map(ScheduleId::from));
+            } else if kind == Kind::Team {
+                changed.policies.extend(old.policies.referrers(id).map(|policy| policy.id));
+            } else if kind == Kind::User {
+                changed.users.insert(id.into());
+                // The user's role decides whether their teams page them.
+                let policies = old.teams.referrers(id).flat_map(|team| old.policies.referrers(team.id));
+                changed.policies.extend(policies.map(|policy| policy.id));
+            }
+        }
+        changed
+    }
+}
+
+/// The schedule with its peers until now, if the new state would render its past differently.
+fn schedule_to_keep(
+    old: &State,
+    new: &State,
+    id: ScheduleId,
+    until: Timestamp,
+) -> Option<(ScheduleId, Vec<ScheduleId>)> {
+    let span = Span { start: old.history.schedule_since(id), end: until };
+    let before = old.schedules.get(&id).filter(|_| !span.is_empty())?.cut_to(span);
+    // Peers only matter to stand-ins.
+    let has_stand_ins = before.has_absences(&old.absences, span);
+    let peers = |state: &State| if has_stand_ins { state.peer_schedules(id) } else { Vec::new() };
+    let is_same = new.schedules.get(&id).map(|after| after.cut_to(span)).is_some_and(|after| {
+        (&after.time_zone, &after.layers, &after.overrides)
+            == (&before.time_zone, &before.layers, &before.overrides)
+            && peers(new) == peers(old)
+    });
+    (!is_same).then(|| (id, peers(old)))
+}
+
+fn policy_differs(old: &State, new: &State, id: PolicyId, until: Timestamp) -> bool {
+    let levels = |state: &State| state.policies.get(&id).map(|policy| state.direct_levels(policy));
+    old.history.policy_since(id) < until && levels(old).is_some_and(|before| Some(before) != levels(new))
+}
+
+fn user_differs(old: &State, new: &State, id: UserId, until: Timestamp) -> bool {
+    let zone = |state: &State| state.users.get(&id).map(|user| user.time_zone.clone());
+    old.history.user_since(id) < until && zone(old).is_some_and(|before| Some(before) != zone(new))
+}

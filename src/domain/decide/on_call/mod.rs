@@ -1,0 +1,15 @@
+//! Schedules, overrides, time off, escalation policies and shift notices.
+
+pub(crate) mod calendar;
+pub(crate) mod cover;
+pub(crate) mod feed;
+pub(crate) mod handoff;
+pub(crate) mod history;
+pub(crate) mod moved_shifts;
+pub(crate) mod overrides;
+pub(crate) mod policy;
+pub(crate) mod rotation;
+pub(crate) mod schedule;
+pub(crate) mod shifts;
+pub(crate) mod time_off;
+pub(crate) mod undo_override;

@@ -1,0 +1,96 @@
+//! Commands by which users say when they are away. These times are a calendar of their own.
+
+use super::calendar::check_change;
+use super::schedule::ENDED_KEPT_FOR;
+use crate::command::{CommandOutput, Rejection};
+use crate::decide::check::{self, Errors};
+use crate::decide::draft::Draft;
+use crate::fact::Fact;
+use crate::id::{CalendarId, OverrideId, UserId};
+use crate::on_call::schedule::changes::CalendarChange;
+use crate::on_call::schedule::{Calendar, CalendarSource, Override, Schedule, gaps};
+use crate::span::{Span, merge_spans, minus};
+use crate::user::User;
+
+pub(crate) fn go(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
+    let span = still_to_come(draft, span)?;
+    change_absences(draft, user, |known| merge_spans([known, &[span]].concat()))?;
+    for schedule in draft.state.schedules.referrers(user).cloned().collect::<Vec<_>>() {
+        cut_overrides(draft, &schedule, user, span)?;
+    }
+    Ok(CommandOutput::Changed)
+}
+
+pub(crate) fn come_back(draft: &mut Draft, user: UserId, span: Span) -> Result<CommandOutput, Rejection> {
+    let span = still_to_come(draft, span)?;
+    change_absences(draft, user, |known| minus(known, &[span]))?;
+    Ok(CommandOutput::Changed)
+}
+
+fn still_to_come(draft: &Draft, span: Span) -> Result<Span, Rejection> {
+    let mut errors = Errors::default();
+    errors.unless(!span.is_empty(), || "the end time must be after the start time".to_owned());
+    errors.unless(span.end > draft.now, || "cannot add time off in the past".to_owned());
+    errors.into_invalid().map(|()| Span { start: span.start.max(draft.now.whole_second()), ..span })
+}
+
+fn change_absences(
+    draft: &mut Draft,
+    user: UserId,
+    change: impl FnOnce(&[Span]) -> Vec<Span>,
+) -> Result<(), Rejection> {
+    let user = check::find::<User>(draft, user)?;
+    let old =
+        draft.state.calendars.referrers(user.id).find(|it| it.source == Some(CalendarSource::Away)).cloned();
+    let known = old.as_ref().map_or(&[][..], |it| &it.absences);
+    let mut absences = change(known);
+    if absences == known {
+        return Ok(());
+    }
+    absences.retain(|span| span.end > draft.now.minus(ENDED_KEPT_FOR));
+    check_change(draft, &CalendarChange { absences: Some(absences.clone()), ..CalendarChange::default() })?;
+    let (id, created_at) = match old {
+        Some(old) => (old.id, old.created_at),
+        // Each user has one such calendar, so it needs no quota.
+        None => (CalendarId::from(check::next_object_id(draft)?), draft.now),
+    };
+    draft.emit(Fact::CalendarSet(Box::new(Calendar {
+        id,
+        name: format!("Time off for {}", user.name).into(),
+        users: vec![user.id],
+        absences,
+        read_at: draft.now,
+        created_at,
+        source: Some(CalendarSource::Away),
+        filter: None,
+        user_absences: Vec::new(),
+    })));
+    Ok(())
+}
+
+/// An override counts even if its user is absent, so it must end. One stays without which nobody would be on call.
+fn cut_overrides(draft: &mut Draft, schedule: &Schedule, user: UserId, away: Span) -> Result<(), Rejection> {
+    let others = Schedule {
+        overrides: schedule.overrides.iter().filter(|it| it.user != user).cloned().collect(),
+        ..schedule.clone()
+    };
+    // From the last, so that the places of the earlier ones stay.
+    for (place, entry) in schedule.overrides.iter().enumerate().rev().filter(|(_, it)| it.user == user) {
+        let cut = entry.span().intersection(away);
+        if cut.is_empty() || !gaps(&draft.state.resolve_schedule(&others).shifts(cut), cut).is_empty() {
+            continue;
+        }
+        let part = |span: &Span| Override { start: span.start, end: span.end, ..entry.clone() };
+        let (rest, schedule) = (minus(&[entry.span()], &[cut]), schedule.id);
+        draft.emit(match rest.first() {
+            Some(first) => Fact::OverrideSet { schedule, entry: part(first) },
+            None => Fact::OverrideRemoved { schedule, id: entry.id },
+        });
+        if let Some(second) = rest.get(1) {
+            let entry = Override { id: OverrideId::from(check::next_object_id(draft)?), ..part(second) };
+            let place = u32::try_from(place).unwrap_or(u32::MAX);
+            draft.emit(Fact::OverrideRestored { schedule, entry, place, fresh: true });
+        }
+    }
+    Ok(())
+}

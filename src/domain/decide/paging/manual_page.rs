@@ -1,0 +1,67 @@
+//! Manual pages: they repeat until someone acknowledges, then escalate, and their requester is kept informed.
+
+use std::time::Duration;
+
+use super::{escalation, page};
+use crate::access::actor::Agent;
+use crate::decide::draft::Draft;
+use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::EscalateReason;
+use crate::notification::notice::Notice;
+use crate::notification::purpose::Purpose;
+
+/// How often the assignees are paged before the escalation policy takes over.
+const ATTEMPTS_MAX: u8 = 3;
+/// The time between attempts, unless the first level of the policy waits less.
+const INTERVAL_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// Call this whenever assignees who were chosen by hand are paged. Other incidents do not repeat, as in PagerDuty.
+pub(crate) fn start(draft: &mut Draft, number: IncidentNumber) {
+    attempt(draft, number, 1);
+}
+
+/// Nobody acknowledged the latest attempt in time.
+pub(super) fn time_out(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let attempts = incident.escalation.attempts;
+    if attempts < ATTEMPTS_MAX {
+        attempt(draft, number, attempts + 1);
+        draft.page_later(number, Purpose::Reassigned);
+    } else {
+        let by = Agent::Service(incident.service);
+        escalate(draft, number, EscalateReason::Timeout, by);
+    }
+}
+
+/// Hands an incident whose assignees were chosen by hand over to its policy.
+pub(super) fn escalate(draft: &mut Draft, number: IncidentNumber, reason: EscalateReason, by: Agent) {
+    escalation::enter_level(draft, number, 1, 0, reason, by);
+    // If the policy reached nobody either, the requester has just been notified.
+    if draft.open_incident(number).is_some_and(|incident| !incident.escalation.exhausted) {
+        notify_requester(draft, number);
+    }
+}
+
+/// Tells whoever sent a manual page that nobody has acknowledged it.
+pub(super) fn notify_requester(draft: &mut Draft, number: IncidentNumber) {
+    let incident = draft.open_incident(number).filter(|incident| incident.is_manual_page);
+    if let Some(requester) = incident.and_then(|incident| incident.timeline.first()?.agent.user()) {
+        page::notify_promptly(draft, requester, Notice::PageUnanswered(number));
+    }
+}
+
+fn attempt(draft: &mut Draft, number: IncidentNumber, attempt: u8) {
+    let Some(incident) = draft.open_incident(number).filter(|incident| incident.is_manual_page) else {
+        return;
+    };
+    let first_level = draft.state.policies.get(&incident.policy).and_then(|policy| policy.rules.first());
+    let interval =
+        first_level.map_or(INTERVAL_MAX, |rule| rule.delay.clamp(escalation::DELAY_MIN, INTERVAL_MAX));
+    draft.emit(Fact::ManualPageAttempted {
+        number,
+        attempt,
+        at: draft.now,
+        next_at: draft.now.plus(interval),
+    });
+}

@@ -1,0 +1,47 @@
+//! Adds the pages that a server sent during a database outage to the timelines of their incidents.
+
+use std::sync::Arc;
+
+use crate::decide::draft::Draft;
+use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::outage_page::{BufferedAlert, OutagePageReport};
+use crate::incident::{Alert, Incident, LogEntryKind};
+use crate::state::State;
+
+/// An incident without alerts has no index once it is resolved, so this many recent incidents are searched.
+const INCIDENTS_SEARCHED: usize = 2_000;
+
+/// Reporting a page again changes nothing.
+pub(crate) fn record(draft: &mut Draft, report: &OutagePageReport) {
+    let entry = LogEntryKind::OutagePaged(Arc::clone(&report.page));
+    for alert in &report.alerts {
+        let Some(incident) = find_incident(&draft.state, alert) else { continue };
+        if incident.timeline.iter().all(|known| known.what != entry) {
+            let number = incident.number;
+            draft.flush_repeats(number);
+            draft.emit(Fact::OutagePageNoted { number, page: Arc::clone(&report.page), at: draft.now });
+        }
+    }
+}
+
+/// The incident that the buffered trigger opened or joined when it was replayed.
+fn find_incident<'state>(state: &'state State, wanted: &BufferedAlert) -> Option<&'state Arc<Incident>> {
+    let Some(integration) = wanted.integration else {
+        let mut recent = state.incidents.values().rev().take(INCIDENTS_SEARCHED);
+        return recent.find(|incident| {
+            incident.service == wanted.service && incident.incident_key.as_ref() == Some(&wanted.key)
+        });
+    };
+    let open: Option<IncidentNumber> = state.open_alert(integration, &wanted.key).map(|alert| alert.number);
+    let candidates = state
+        .closed_incidents(integration, &wanted.key)
+        .filter(|incident| incident.status_changed_at >= wanted.arrived_at)
+        .chain(open.and_then(|number| state.incidents.get(&number)));
+    // A flapping alert has several incidents. If all began later, another server's trigger was processed first.
+    let began_earlier =
+        |alert: &Alert| alert.dedup_key == wanted.key && alert.created_at <= wanted.arrived_at;
+    let candidates: Vec<_> = candidates.collect();
+    let earlier = candidates.iter().rfind(|incident| incident.alerts.iter().any(began_earlier));
+    earlier.or(candidates.first()).copied()
+}

@@ -1,0 +1,151 @@
+//! Facts of the notify stage: they are added to the timeline, and a page that reached nobody escalates.
+
+use super::{escalation, retry};
+use crate::decide::draft::Draft;
+use crate::decide::incidents::urgency;
+use crate::decide::notifications::contact_health::{Recorded, record_outcome};
+use crate::decide::notifications::information;
+use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::responder::Reply;
+use crate::incident::{NotifyOutcome, PageId, PageState, UnreachedReason};
+use crate::notification::answer::conversation::MessageNote;
+use crate::notification::purpose::Purpose;
+use crate::notification::recipient::Recipient;
+use crate::notify;
+
+pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
+    match *fact {
+        notify::Fact::NotificationEnded {
+            number,
+            recipient,
+            channel,
+            contact_method,
+            ref outcome,
+            informs,
+            at,
+            id: _,
+        } => {
+            let recipient = Recipient::of(recipient, channel, contact_method);
+            // A test is about no incident.
+            let recorded = if number.is_none() { Recorded::Always } else { Recorded::News };
+            record_outcome(draft, (recipient, contact_method), outcome, recorded);
+            if matches!(recipient, Recipient::Subscription(_)) {
+                return;
+            }
+            let Some(number) = number.filter(|number| draft.incident(*number).is_some()) else { return };
+            draft.flush_repeats(number);
+            let outcome = outcome.clone();
+            if informs {
+                if let Some(to) = information::audience(&draft.state, recipient) {
+                    draft.emit(Fact::InformationNoted { number, to, channel, outcome, at });
+                }
+            } else if let Recipient::User(user) = recipient {
+                if matches!(outcome, NotifyOutcome::Sent { .. }) {
+                    retry::extend_report_wait(draft, number, contact_method);
+                }
+                draft.emit(Fact::NotificationNoted { number, user, channel, contact_method, outcome, at });
+            } else if let Some(to) = information::audience(&draft.state, recipient) {
+                // A status update in a team channel. Without its receipt, it is never edited to show a later status.
+                let outcome = match outcome {
+                    NotifyOutcome::Sent { .. } => NotifyOutcome::Sent { receipt: "".into() },
+                    failure => failure,
+                };
+                draft.emit(Fact::InformationNoted { number, to, channel, outcome, at });
+            }
+        }
+        notify::Fact::AttemptFailed { number, user, channel, ref reason, at } => {
+            if draft.incident(number).is_some() {
+                draft.flush_repeats(number);
+                draft.emit(Fact::FailedAttemptNoted { number, user, channel, reason: reason.clone(), at });
+            }
+        }
+        notify::Fact::NotificationsCancelled { ref ids, number, recipient, reason, at } => {
+            let Some(number) = number.filter(|number| draft.incident(*number).is_some()) else { return };
+            draft.flush_repeats(number);
+            let count = u32::try_from(ids.len()).unwrap_or(u32::MAX);
+            // Messages to others are cancelled only when their incident is in the archive.
+            let user = recipient.assume_user();
+            draft.emit(Fact::CancellationNoted { number, user, count, reason, at });
+        }
+        notify::Fact::PageSettled { number: Some(number), page, reached, purpose, .. }
+            if purpose.escalates() =>
+        {
+            settle_page(draft, number, page, reached);
+        }
+        notify::Fact::PageSettled {
+            number: Some(number),
+            reached: false,
+            purpose: Purpose::Responder,
+            ..
+        } => {
+            unreached_responder(draft, number);
+        }
+        notify::Fact::PageSettled {
+            number: Some(number),
+            reached: false,
+            purpose: Purpose::Reminder,
+            ..
+        } => {
+            urgency::reminder_failed(draft, number);
+        }
+        notify::Fact::MessageNoted(ref note) => {
+            if note.epoch == draft.state.epoch() {
+                // Also without the user, so that the notes are counted.
+                let message = note.message.clone().filter(|_| draft.state.users.contains_key(&note.user));
+                draft.emit(Fact::MessageNoted(Box::new(MessageNote { message, ..(**note).clone() })));
+            }
+        }
+        notify::Fact::PageSettled { .. } => {}
+        notify::Fact::PagePlanned(_)
+        | notify::Fact::PageCheckPlanned { .. }
+        | notify::Fact::WindowsEnded { .. }
+        | notify::Fact::MessageDiscounted { .. }
+        | notify::Fact::NotificationPlanned { .. }
+        | notify::Fact::NotificationAdvanced { .. }
+        | notify::Fact::ClaimShortened { .. }
+        | notify::Fact::NotificationsClaimed { .. }
+        | notify::Fact::NotificationPostponed { .. }
+        | notify::Fact::DeliveryFailed { .. }
+        | notify::Fact::EpochStarted { .. }
+        | notify::Fact::FormatEnabled { .. } => {}
+    }
+}
+
+/// A page of an earlier level only counts if it reached somebody. One that had reached its user is settled again after the
+/// provider has reported that the message did not arrive.
+fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached: bool) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let pages = &incident.escalation.pages;
+    let known = pages.iter().find(|known| known.id == page).map(|known| known.state);
+    let is_undelivered = known == Some(PageState::Reached) && !reached;
+    let present = known == Some(PageState::Pending) || is_undelivered;
+    let is_known = known == Some(PageState::Reached) && reached;
+    if is_known || (!present && !reached) {
+        return;
+    }
+    let was_exhausted = incident.escalation.exhausted;
+    draft.flush_repeats(number);
+    draft.emit(Fact::PageSettled { number, page, reached, at: draft.now });
+    let Some(incident) = draft.open_incident(number) else { return };
+    let in_vain = incident.escalation.pages.iter().all(|known| known.state == PageState::Unreached);
+    if present && in_vain && escalation::is_triggered(incident) {
+        escalation::escalate_unreached(draft, number, UnreachedReason::EveryMessageFailed);
+        if is_undelivered && was_exhausted {
+            // The last resort was not needed then, as the user seemed to be reached.
+            escalation::page_last_resort_if_unreached(draft, number);
+        }
+    }
+}
+
+/// Recorded only while a responder request is pending, since cancelled messages reach nobody either.
+fn unreached_responder(draft: &mut Draft, number: IncidentNumber) {
+    let waiting = |incident: &crate::incident::Incident| {
+        incident.responders.iter().any(|known| known.reply == Reply::Pending)
+    };
+    if draft.open_incident(number).is_some_and(|incident| waiting(incident)) {
+        draft.flush_repeats(number);
+        let (level, reason, at) = (0, UnreachedReason::EveryMessageFailed, draft.now);
+        draft.emit(Fact::NobodyReached { number, level, reason, at });
+    }
+}

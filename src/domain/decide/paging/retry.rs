@@ -1,0 +1,225 @@
+//! Retries of incidents that have reached nobody: they start again at level 1 for as long as they are open.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+
+use super::{escalation, page};
+use crate::access::actor::Agent;
+use crate::decide::draft::Draft;
+use crate::fact::Fact;
+use crate::id::{ContactMethodId, IncidentNumber, PolicyId};
+use crate::incident::unreached::{RETRY_PAUSE_MIN, ReportWait, RetryPace};
+use crate::incident::{CancelReason, EscalateReason, Incident, LogEntryKind, NotifyOutcome};
+use crate::state::State;
+
+/// Number of a policy's incidents that are retried together while nobody can be reached. It is more than one so that an
+/// incident whose own message is rejected does not hold up the others.
+const PROBES_MAX: usize = 3;
+/// The pause after the first probe. It doubles with each probe.
+const PROBE_PAUSE_FIRST: Duration = Duration::from_secs(10);
+/// Low enough that a page arrives within 90 s of a provider's recovery, even if it then waits for a bundle.
+const PROBE_PAUSE_MAX: Duration = Duration::from_secs(25);
+/// Number of a policy's incidents that are retried per [`CATCH_UP_PAUSE`] once a page has got through.
+const CATCH_UP_MAX: usize = 200;
+const CATCH_UP_PAUSE: Duration = Duration::from_secs(1);
+/// How long a provider has to report that a retry's page was not delivered either.
+pub(crate) const REPORT_WAIT: Duration = Duration::from_mins(2);
+const DOUBTED_METHODS_MAX: usize = 32;
+
+/// Restarts the escalations that are due. Call it after the batch's pages are planned: until then, an incident whose last
+/// resort is about to be paged looks unreached.
+pub(crate) fn decide(draft: &mut Draft, before: &State) {
+    if !draft.state.has_format_8() || draft.state.unreached.is_empty() {
+        return;
+    }
+    recall_pages(draft);
+    let signals = Signals::of(draft, before);
+    if signals.may_reach_others {
+        draft.emit(Fact::RetriesAdvanced { at: draft.now });
+    }
+    for policy in signals.doubted_policies.difference(&signals.reached_policies) {
+        include_backlog(draft, *policy);
+    }
+    for policy in signals.reached_policies {
+        begin_catch_up(draft, policy);
+    }
+    draft.budget.for_each(draft, signals.repeated.into_iter(), restart);
+
+    let now = draft.now;
+    let due = draft.state.unreached.due_times(&draft.state.retry_paces).filter(|(at, _)| *at <= now);
+    let due: BTreeSet<_> = due.collect();
+    draft.budget.for_each(draft, due.into_iter(), |draft, (_, policy)| retry_policy(draft, policy));
+    page::decide(draft);
+}
+
+/// Ends the notifications of incidents that have become unreached in this batch. Otherwise all levels and the last resort
+/// would be woken together when a provider recovers.
+fn recall_pages(draft: &mut Draft) {
+    let failed = |fact: &Fact| match fact {
+        Fact::NobodyReached { number, .. } | Fact::EscalationExhausted { number, .. } => Some(*number),
+        _ => None,
+    };
+    let numbers: BTreeSet<_> = draft.facts().iter().filter_map(failed).collect();
+    for number in numbers {
+        if draft.incident(number).is_some_and(|incident| incident.is_unreached()) {
+            draft.emit(Fact::PagesRecalled { number, reason: CancelReason::Unreached, at: draft.now });
+        }
+    }
+}
+
+/// What the facts of a batch suggest about retrying sooner than planned.
+#[derive(Default)]
+struct Signals {
+    /// A contact method, schedule or policy changed, a contact method works again, or the clock was set back.
+    may_reach_others: bool,
+    reached_policies: BTreeSet<PolicyId>,
+    /// A page was accepted, but earlier ones to the same contact method were then reported undelivered.
+    doubted_policies: BTreeSet<PolicyId>,
+    /// Incidents whose alert fired again.
+    repeated: BTreeSet<IncidentNumber>,
+}
+
+impl Signals {
+    fn of(draft: &Draft, before: &State) -> Self {
+        let mut signals = Self::default();
+        let mut has_working_method = false;
+        for fact in draft.facts() {
+            match fact {
+                Fact::PageSettled { number, reached: true, .. } => {
+                    let Some(incident) = draft.incident(*number) else { continue };
+                    if incident.has_reached_nobody() {
+                        signals.doubted_policies.insert(incident.policy);
+                    } else {
+                        signals.reached_policies.insert(incident.policy);
+                    }
+                }
+                Fact::AlertRepeated { number, .. } | Fact::AlertAdded { number, .. } => {
+                    let unreached = draft.incident(*number).filter(|incident| incident.is_unreached());
+                    signals.repeated.extend(unreached.map(|incident| incident.number));
+                }
+                // This fact also records failures, which are no reason to try again.
+                Fact::ContactMethodSet { user, method } => {
+                    let old = before.users.get(user).and_then(|user| user.contact_method(method.id));
+                    let is_new_address = old.is_none_or(|old| old.address != method.address);
+                    signals.may_reach_others |= is_new_address;
+                    has_working_method |= method.health.failure.is_none();
+                }
+                Fact::NotificationRuleSet { .. }
+                | Fact::PolicyUpdated(_)
+                | Fact::ScheduleUpdated(_)
+                | Fact::OverrideSet { .. }
+                | Fact::OverrideRemoved { .. }
+                | Fact::OverrideRestored { .. }
+                | Fact::TeamSet(_)
+                | Fact::TimersCorrected { .. }
+                | Fact::LastResortChosen { .. } => signals.may_reach_others = true,
+                _ => {}
+            }
+        }
+        // A contact method looks healthy as soon as a page is accepted, even one that is in doubt.
+        signals.may_reach_others |= has_working_method && signals.doubted_policies.is_empty();
+        signals
+    }
+}
+
+fn begin_catch_up(draft: &mut Draft, policy: PolicyId) {
+    let now = draft.now;
+    let Some((oldest_try, _)) = draft.state.unreached.of_policy(policy).next() else { return };
+    let old = draft.state.retry_paces.get(&policy).copied().unwrap_or_default();
+    // Successes during a catch-up must not speed it up.
+    let is_catching_up = oldest_try < old.reached_at;
+    let not_before = if is_catching_up { old.not_before.min(now.plus(CATCH_UP_PAUSE)) } else { now };
+    draft.emit(Fact::RetryScheduled { policy, pace: RetryPace { not_before, probes: 0, reached_at: now } });
+}
+
+/// The provider may have recovered, so the next attempt covers the whole backlog. The backoff continues, because it may as well
+/// lose this page, and bill for it.
+fn include_backlog(draft: &mut Draft, policy: PolicyId) {
+    if draft.state.unreached.of_policy(policy).next().is_none() {
+        return;
+    }
+    let old = draft.state.retry_paces.get(&policy).copied().unwrap_or_default();
+    let not_before = old.not_before.min(draft.now.plus(PROBE_PAUSE_FIRST));
+    draft.emit(Fact::RetryScheduled { policy, pace: RetryPace { not_before, reached_at: draft.now, ..old } });
+}
+
+fn retry_policy(draft: &mut Draft, policy: PolicyId) {
+    let now = draft.now;
+    let old = draft.state.retry_paces.get(&policy).copied().unwrap_or_default();
+    let waiting = || draft.state.unreached.of_policy(policy);
+    let backlog = waiting().take_while(|(tried_at, _)| *tried_at < old.reached_at);
+    let mut retried: Vec<_> = backlog.take(CATCH_UP_MAX).map(|(_, number)| number).collect();
+    let (is_backlog, is_full) = (!retried.is_empty(), retried.len() == CATCH_UP_MAX);
+    if !is_backlog {
+        retried.extend(waiting().take(PROBES_MAX).map(|(_, number)| number));
+    }
+    let mut retried = retried.into_iter();
+    draft.budget.for_each(draft, &mut retried, restart);
+    // The budget may have ended the step early, and the rest of a backlog must not wait for the next probe.
+    let has_more = is_full || (is_backlog && retried.next().is_some());
+    let pace = if has_more {
+        RetryPace { not_before: now.plus(CATCH_UP_PAUSE), ..old }
+    } else {
+        // After a quiet period, this is a new outage.
+        let probes = if now.since(old.not_before) > PROBE_PAUSE_MAX * 4 { 0 } else { old.probes };
+        RetryPace { not_before: now.plus(probe_pause(probes, now)), probes: probes.saturating_add(1), ..old }
+    };
+    draft.emit(Fact::RetryScheduled { policy, pace });
+}
+
+/// Up to a fifth shorter, for jitter. The rules have no randomness, so the milliseconds of the clock provide it.
+fn probe_pause(probes: u8, now: Timestamp) -> Duration {
+    let pause = PROBE_PAUSE_FIRST.saturating_mul(2u32.saturating_pow(probes.into())).min(PROBE_PAUSE_MAX);
+    let permille = u32::try_from(now.as_millis().rem_euclid(1000)).unwrap_or_default();
+    pause.saturating_sub(pause / 5 * permille / 1000)
+}
+
+fn restart(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.incident(number).filter(|incident| incident.is_unreached()) else { return };
+    if draft.now.since(incident.last_tried_at()) < RETRY_PAUSE_MIN || mutants::is(Mutant::UnreachedAbandoned)
+    {
+        return;
+    }
+    let by = Agent::Service(incident.service);
+    let doubted = undelivered_contact_methods(incident);
+    if !doubted.is_empty() {
+        wait_for_reports(draft, number, doubted);
+    }
+    escalation::enter_level(draft, number, 1, 0, EscalateReason::Retry, by);
+}
+
+/// Contact methods with an undelivered page since the incident last triggered. It includes those of earlier retries, which
+/// the timeline has omitted.
+fn undelivered_contact_methods(incident: &Incident) -> Vec<ContactMethodId> {
+    let entries = incident.timeline.iter().filter(|entry| entry.at >= incident.status_changed_at);
+    let reported = entries.filter_map(|entry| match entry.what {
+        LogEntryKind::Notified { contact_method, outcome: NotifyOutcome::Undelivered { .. }, .. } => {
+            Some(contact_method)
+        }
+        _ => None,
+    });
+    let mut methods: BTreeSet<_> = reported.collect();
+    methods.extend(incident.doubted_contact_methods());
+    methods.into_iter().take(DOUBTED_METHODS_MAX).collect()
+}
+
+fn wait_for_reports(draft: &mut Draft, number: IncidentNumber, contact_methods: Vec<ContactMethodId>) {
+    let wait = ReportWait { contact_methods, until: draft.now.plus(REPORT_WAIT) };
+    draft.emit(Fact::ReportWaitSet { number, wait: Some(Box::new(wait)), at: draft.now });
+}
+
+/// Gives a page that was just accepted the full time for its report, because it may be at a late level of the retry.
+pub(super) fn extend_report_wait(draft: &mut Draft, number: IncidentNumber, method: ContactMethodId) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let doubted = incident.doubted_contact_methods().to_vec();
+    if doubted.contains(&method) {
+        wait_for_reports(draft, number, doubted);
+    }
+}
+
+pub(crate) fn end_report_wait(draft: &mut Draft, number: IncidentNumber) {
+    draft.emit(Fact::ReportWaitSet { number, wait: None, at: draft.now });
+}

@@ -1,0 +1,199 @@
+//! Heartbeats: a missed or failed one opens an incident, and the next successful ping resolves it.
+//!
+//! A deadline is extended only if `pd` could not have received the ping: it was rejected, or a recorded outage overlaps
+//! the time at which it was expected. The heartbeat then counts as having pinged at the end of the outage.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+
+use crate::access::actor::Agent;
+use crate::decide::draft::Draft;
+use crate::decide::events;
+use crate::decide::events::rules::PagingDecision;
+use crate::decide::paging::hold;
+use crate::event::expression::Fields;
+use crate::event::{DedupKey, ellipsis};
+use crate::fact::Fact;
+use crate::id::HeartbeatId;
+use crate::incident::opening::Cause;
+use crate::incident::{EscalateReason, ResolveReason};
+use crate::service::heartbeat::{CHECK_DELAY_MAX, Health, Heartbeat, LastPing, Ping, PingKind, check_time};
+use crate::span::Span;
+use crate::state::State;
+use crate::system::activity::{Lapse, LapseKind};
+
+/// A timer that is processed this late means that `pd` was down.
+const OUTAGE_AFTER: Duration = Duration::from_secs(60);
+/// A check that is this late may follow a store outage that no server has reported yet.
+const LATE_AFTER: Duration = Duration::from_secs(5);
+const TITLE_CHARS_MAX: usize = 300;
+
+pub(crate) fn ping(draft: &mut Draft, ping: &Ping) {
+    let known =
+        draft.state.heartbeat_keys.get(&ping.key).and_then(|id| draft.state.heartbeats.get(id)).cloned();
+    let Some(heartbeat) = known else {
+        let (address, at) = (ping.address, draft.now);
+        let reason = format!("heartbeat not found for key {}…", &ping.key.as_str()[..4]);
+        return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
+    };
+    // A ping that waited in a client's spool means nothing after a later one, unless the clock was set back since.
+    let is_later =
+        |last_at| last_at > ping.at && !crate::decide::system::clock::is_from_wrong_clock(last_at, draft.now);
+    if heartbeat.beat.last.as_ref().is_some_and(|last| is_later(last.at)) {
+        return;
+    }
+    // After a delayed ping the next one may be overdue already: it is due now, which is no sign of an outage.
+    let due_at = (!heartbeat.paused).then(|| due_at(&heartbeat, ping).max(draft.now));
+    let last = LastPing { at: ping.at, kind: ping.kind, address: ping.address, detail: ping.detail.clone() };
+    draft.emit(Fact::HeartbeatPinged { id: heartbeat.id, ping: Box::new(last), due_at });
+    if ping.kind.is_failure() {
+        let status = match ping.kind {
+            PingKind::Exit(status) => format!(" with exit status {status}"),
+            PingKind::Success | PingKind::Start | PingKind::Fail => String::new(),
+        };
+        let details = ping.detail.clone().unwrap_or_else(|| "the job reported a failure".into());
+        open_incident(draft, &heartbeat, &format!("heartbeat {} failed{status}", heartbeat.name), details);
+    } else if ping.kind != PingKind::Start && due_at.is_none_or(|due| due > draft.now) {
+        resolve_incident(draft, &heartbeat);
+    }
+}
+
+/// A start only sets the deadline for the end, if there is a maximum runtime.
+fn due_at(heartbeat: &Heartbeat, ping: &Ping) -> Timestamp {
+    match heartbeat.beat.due_at {
+        Some(due_at) if ping.kind == PingKind::Start && heartbeat.max_runtime.is_none() => due_at,
+        _ => heartbeat.due_after_ping(ping.kind, ping.at),
+    }
+}
+
+/// A ping that could not be stored still proves that the job was alive.
+pub(crate) fn rejected_ping(draft: &mut Draft, id: HeartbeatId, at: Timestamp) {
+    let Some(heartbeat) = draft.state.heartbeats.get(&id) else { return };
+    let has_later_ping = heartbeat.beat.last.as_ref().is_some_and(|last| last.at >= at);
+    let due_at = heartbeat.due_after(at.min(draft.now));
+    if !has_later_ping && heartbeat.beat.due_at.is_some_and(|current| current < due_at) {
+        draft.emit(Fact::HeartbeatPostponed { id, due_at: due_at.max(draft.now) });
+    }
+}
+
+pub(crate) fn process_due(draft: &mut Draft) {
+    let now = draft.now;
+    let Some(check_at) = draft.state.next_heartbeat_check().filter(|at| *at <= now) else { return };
+    let timers = draft.state.heartbeat_timers.iter();
+    let mut due: Vec<_> = timers.take_while(|(at, _)| *at <= now).take(draft.budget.facts).copied().collect();
+    let Some(&(oldest, _)) = due.first() else { return };
+    let overdue = now.since(oldest);
+    let is_late = now.since(check_at) > LATE_AFTER;
+    // A delayed check is overdue on purpose.
+    let is_delayed = draft.state.has_format_7() && !is_late && overdue <= CHECK_DELAY_MAX + LATE_AFTER;
+    if overdue > OUTAGE_AFTER && !is_delayed {
+        record_stall(draft, Span { start: oldest, end: now });
+    } else if draft.state.has_format_7() && is_late && draft.state.up_since <= oldest {
+        // This delays the check: see `check_time`.
+        draft.emit(Fact::OutageNoticed { until: now });
+        return;
+    } else if draft.state.has_format_7() {
+        // The oldest can wait no longer, but those that became due after it can.
+        due.retain(|(due_at, _)| check_time(*due_at, draft.state.up_since) <= now);
+    }
+    draft.budget.for_each(draft, due.into_iter(), |draft, (due_at, id)| process_missing(draft, id, due_at));
+}
+
+/// Delays the checks, so that the servers can first report the outage and the pings that they rejected.
+pub(crate) fn store_recovered(draft: &mut Draft) {
+    if !draft.state.heartbeat_timers.is_empty() {
+        draft.emit(Fact::OutageNoticed { until: draft.now });
+    }
+}
+
+fn record_stall(draft: &mut Draft, span: Span) {
+    draft.emit(Fact::OutageNoticed { until: span.end });
+    // With more due heartbeats than fit into one decision, each decision sees the same stall.
+    let is_recorded = draft.state.ledger.lapses.back().is_some_and(|latest| {
+        // It may lie in the future, if the clock was set back since.
+        let distance = span.end.since(latest.span.end).max(latest.span.end.since(span.end));
+        latest.kind == LapseKind::Stalled && distance < OUTAGE_AFTER
+    });
+    if draft.state.has_format_7() && !is_recorded {
+        let lapse = Lapse { span, node: "".into(), kind: LapseKind::Stalled };
+        draft.emit(Fact::LapseDetected(Box::new(lapse)));
+    }
+}
+
+/// The fact that gives an overdue heartbeat more time, if its ping may have been lost.
+fn extension(state: &State, heartbeat: &Heartbeat, due_at: Timestamp, now: Timestamp) -> Option<Fact> {
+    let id = heartbeat.id;
+    // Servers of the previous release record no store outages, so every start has to count as one.
+    if !state.has_format_7() || mutants::is(Mutant::RestartExtendsHeartbeats) {
+        let due_at = heartbeat.due_after(state.up_since);
+        return (due_at > now).then_some(Fact::HeartbeatPostponed { id, due_at });
+    }
+    // An outage that ends in the future was a jump of the clock.
+    let is_real = |lapse: &&Lapse| !crate::decide::system::clock::is_from_wrong_clock(lapse.span.end, now);
+    let outages = state.ledger.lapses.iter().filter(|lapse| lapse.kind.is_outage()).filter(is_real);
+    let due_at = outages.filter_map(|outage| heartbeat.deadline_after_outage(due_at, outage.span)).max()?;
+    (due_at > now).then_some(Fact::HeartbeatExtended { id, due_at })
+}
+
+fn process_missing(draft: &mut Draft, id: HeartbeatId, due_at: Timestamp) {
+    let Some(heartbeat) = draft.state.heartbeats.get(&id).cloned() else { return };
+    if let Some(fact) = extension(&draft.state, &heartbeat, due_at, draft.now) {
+        return draft.emit(fact);
+    }
+    draft.emit(Fact::HeartbeatMissed { id, at: draft.now });
+    let last = heartbeat.beat.last.as_ref().map_or(heartbeat.created_at, |last| last.at);
+    let grace = heartbeat.grace.as_secs();
+    let expected = match &heartbeat.cron {
+        Some(cron) => format!("at `{}` in {}", cron.expression, cron.time_zone),
+        None => format!("every {} s", heartbeat.period.as_secs()),
+    };
+    let details = match heartbeat.beat.started_at {
+        Some(at) if heartbeat.max_runtime.is_some() => {
+            format!("the job started at {at} and has not reported completion")
+        }
+        Some(_) | None => {
+            format!(
+                "the last ping was at {last}; expected a ping {expected}, with a grace period of {grace} s"
+            )
+        }
+    };
+    open_incident(draft, &heartbeat, &format!("heartbeat {} is missing", heartbeat.name), details.into());
+}
+
+fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details: Arc<str>) {
+    let key = DedupKey::of_heartbeat(heartbeat.id);
+    let Some(service) = draft.state.services.get(&heartbeat.service).cloned() else { return };
+    if service.disabled || draft.state.open_keys.contains_key(&(service.id, key.clone())) {
+        return;
+    }
+    let (number, at, by) = (draft.next_incident_number(), draft.now, Agent::Service(service.id));
+    let title = events::one_line(&ellipsis(title, TITLE_CHARS_MAX));
+    let fields = || {
+        let mut fields = Fields::default();
+        fields.set("summary", &title);
+        fields.set("source", &heartbeat.name);
+        fields.set("service", &service.name);
+        fields.set("dedup_key", key.as_str());
+        fields
+    };
+    let hold = hold::hold_for_new(&draft.state, &service, PagingDecision::Page, at, at, fields);
+    let cause = Cause::Request { by, title, details: Some(details), incident_key: Some(key), priority: None };
+    let opened = events::new_incident(draft, &service, service.urgency(None, at), cause);
+    draft.emit(Fact::IncidentOpened(Box::new(opened)));
+    hold::enter_or_hold(draft, number, hold, EscalateReason::Opened, by);
+}
+
+fn resolve_incident(draft: &mut Draft, heartbeat: &Heartbeat) {
+    let open = draft.state.open_keys.get(&(heartbeat.service, DedupKey::of_heartbeat(heartbeat.id))).copied();
+    if let Some(number) = open {
+        draft.flush_repeats(number);
+        events::resolve(draft, number, Agent::Service(heartbeat.service), ResolveReason::HeartbeatReturned);
+    }
+}
+
+pub(super) fn is_failing(heartbeat: &Heartbeat) -> bool {
+    matches!(heartbeat.beat.health, Health::Missed | Health::Failed)
+}

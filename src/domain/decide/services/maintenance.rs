@@ -1,0 +1,238 @@
+//! Commands about maintenance windows, and their recurrence.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+
+use crate::access::actor::Agent;
+use crate::command::{CommandOutput, Rejection};
+use crate::decide::check::{self, Errors, TEXT_MAX};
+use crate::decide::draft::Draft;
+use crate::fact::Fact;
+use crate::id::MaintenanceWindowId;
+use crate::service::Service;
+use crate::service::maintenance::{MaintenanceWindow, WEEKLY_DURATION_MAX, Weekly, WindowChange};
+
+/// Maximum number of current and future windows.
+const WINDOWS_MAX: usize = 1_000;
+const SERVICES_MAX: usize = 500;
+const LENGTH_MAX: Duration = Duration::from_secs(366 * 24 * 60 * 60);
+
+pub(crate) fn create(
+    draft: &mut Draft,
+    by: Agent,
+    change: &WindowChange,
+) -> Result<CommandOutput, Rejection> {
+    let object = check::next_object_id(draft)?;
+    let now = draft.now;
+    let bare = MaintenanceWindow {
+        id: MaintenanceWindowId::from(object),
+        description: "".into(),
+        services: Vec::new(),
+        condition: None,
+        start: now,
+        end: now,
+        weekly: None,
+        created_by: by,
+        created_at: now,
+    };
+    let mut errors = Errors::default();
+    let open = draft.state.window_ends.range((now, MaintenanceWindowId::from(crate::id::ObjectId::FIRST))..);
+    errors.unless(open.count() < WINDOWS_MAX, || {
+        format!("there are already {WINDOWS_MAX} maintenance windows: delete one first")
+    });
+    let services = change.services.as_ref().is_some_and(|services| !services.is_empty());
+    errors.unless(services || matches!(change.condition, Some(Some(_))), || {
+        "services cannot be empty: list the services, or add a condition that selects alerts".to_owned()
+    });
+    errors.unless(change.end.is_some() || matches!(change.weekly, Some(Some(_))), || {
+        "end_time cannot be empty: specify an end time, or set `recurrence`".to_owned()
+    });
+    errors.into_invalid()?;
+    let window = apply_change(draft, &bare, change)?;
+    draft.emit(Fact::WindowSet { window: Box::new(window), at: now });
+    Ok(CommandOutput::Object(object))
+}
+
+pub(crate) fn update(
+    draft: &mut Draft,
+    id: MaintenanceWindowId,
+    change: &WindowChange,
+) -> Result<CommandOutput, Rejection> {
+    let old = check::find::<MaintenanceWindow>(draft, id)?;
+    if old.is_past(draft.now) {
+        return Err(check::invalid("the maintenance window has ended: create a new one"));
+    }
+    let new = apply_change(draft, &old, change)?;
+    if new != *old {
+        draft.emit(Fact::WindowSet { window: Box::new(new), at: draft.now });
+    }
+    Ok(CommandOutput::Changed)
+}
+
+fn apply_change(
+    draft: &Draft,
+    old: &MaintenanceWindow,
+    change: &WindowChange,
+) -> Result<MaintenanceWindow, Rejection> {
+    let WindowChange { description, services, condition, start, end, weekly } = change.clone();
+    let timed = start.is_some() || end.is_some() || weekly.is_some();
+    let mut window = old.clone();
+    window.description = description.unwrap_or(window.description);
+    window.services = services.unwrap_or(window.services);
+    window.condition = condition.unwrap_or(window.condition);
+    window.start = start.unwrap_or(window.start);
+    window.end = end.unwrap_or(window.end);
+    window.weekly = weekly.unwrap_or(window.weekly);
+    let mut errors = Errors::default();
+    errors.text("description", &window.description, TEXT_MAX);
+    check_services(draft, &window, &mut errors);
+    if let Some(invalid) = window.condition.as_ref().and_then(|condition| condition.error()) {
+        errors.add(format!("condition: {invalid}"));
+    }
+    match &window.weekly {
+        Some(weekly) => check_weekly(weekly, &mut errors),
+        None if timed => check_times(draft, &window, &mut errors),
+        None => {}
+    }
+    errors.into_invalid()?;
+    if timed && let Some(weekly) = &window.weekly {
+        let next = weekly.next(draft.now, earliest_occurrence(old, start, draft.now));
+        (window.start, window.end) = next.ok_or_else(|| {
+            check::invalid("recurrence.until is before the first occurrence: choose a later time")
+        })?;
+        window.end = occurrence_end(old, &window, end, draft.now);
+    }
+    Ok(window)
+}
+
+/// The earliest start of an occurrence after a change to `old`. An edit must not bring back occurrences that were skipped on
+/// purpose, because that would suppress pages without anyone asking for it.
+fn earliest_occurrence(old: &MaintenanceWindow, start: Option<Timestamp>, now: Timestamp) -> Timestamp {
+    if let Some(start) = start.filter(|start| *start > now) {
+        return start.min(now.plus(LENGTH_MAX));
+    }
+    match &old.weekly {
+        Some(weekly) if !old.is_running(now) => {
+            let starts_later = weekly.next(now, now).is_some_and(|(regular, _)| regular < old.start);
+            if starts_later && start.is_none() { old.start } else { now }
+        }
+        // This includes an occurrence that has already begun.
+        Some(_) | None => now.minus(WEEKLY_DURATION_MAX),
+    }
+}
+
+/// The end of the occurrence in `new`, which has its regular times. A requested end that has passed ends it now.
+fn occurrence_end(
+    old: &MaintenanceWindow,
+    new: &MaintenanceWindow,
+    requested: Option<Timestamp>,
+    now: Timestamp,
+) -> Timestamp {
+    let duration = |window: &MaintenanceWindow| window.weekly.as_ref().map(|weekly| weekly.duration);
+    if new.start != old.start || duration(new) != duration(old) {
+        return new.end;
+    }
+    // Clients send back the times that they once read, so only an end within this occurrence is meant for it.
+    let is_within = |end: &Timestamp| *end > new.start && end.since(new.start) <= WEEKLY_DURATION_MAX;
+    requested.filter(is_within).map_or(old.end, |end| end.max(now))
+}
+
+fn check_services(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors) {
+    errors.unless(window.services.len() <= SERVICES_MAX, || {
+        format!("too many services: {} (maximum {SERVICES_MAX})", window.services.len())
+    });
+    errors.unless(!window.services.is_empty() || window.condition.is_some(), || {
+        "services cannot be empty without a condition: that would silence everything".to_owned()
+    });
+    for (index, service) in window.services.iter().enumerate() {
+        errors.exists::<Service>(draft, format_args!("services[{index}]"), *service);
+    }
+}
+
+fn check_times(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors) {
+    errors.unless(window.end > window.start, || {
+        format!("end_time ({}) must be after start_time ({})", window.end, window.start)
+    });
+    errors.unless(window.end > draft.now, || format!("end_time ({}) is in the past", window.end));
+    errors.unless(window.end.since(window.start) <= LENGTH_MAX, || {
+        "end_time is more than a year after start_time: disable the service instead".to_owned()
+    });
+}
+
+fn check_weekly(weekly: &Weekly, errors: &mut Errors) {
+    errors.unless(Zone::named(&weekly.time_zone).is_some(), || {
+        format!(
+            "recurrence.time_zone: unknown time zone `{}`; use a name such as Europe/Berlin",
+            weekly.time_zone
+        )
+    });
+    let days = !weekly.days.is_empty() && weekly.days.iter().all(|day| (1..=7).contains(day));
+    errors.unless(days, || "recurrence.days_of_week must be days from 1 (Monday) to 7 (Sunday)".to_owned());
+    errors.unless(weekly.minute < 24 * 60, || {
+        "recurrence.start_time_of_day must be between 00:00 and 23:59".to_owned()
+    });
+    errors.duration(
+        "recurrence.duration_seconds",
+        weekly.duration,
+        Duration::from_secs(60),
+        WEEKLY_DURATION_MAX,
+    );
+}
+
+/// Ends a running window. A recurring one moves to its next occurrence.
+pub(crate) fn end(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandOutput, Rejection> {
+    let old = check::find::<MaintenanceWindow>(draft, id)?;
+    if !old.is_running(draft.now) {
+        let when = if old.weekly.is_some() {
+            "is not in progress; deleting it would cancel all its future occurrences"
+        } else if old.start > draft.now {
+            "has not started: delete it instead"
+        } else {
+            "has already ended"
+        };
+        return Err(check::invalid(format!("the maintenance window {when}")));
+    }
+    let mut new = (*old).clone();
+    // After the end of this occurrence, so that it does not start again.
+    let next = old.weekly.as_ref().and_then(|weekly| weekly.next(old.end, old.end));
+    match next {
+        Some((start, end)) => (new.start, new.end) = (start, end),
+        None => (new.end, new.weekly) = (draft.now, None),
+    }
+    draft.emit(Fact::WindowSet { window: Box::new(new), at: draft.now });
+    Ok(CommandOutput::Changed)
+}
+
+/// Like PagerDuty: ends a running window, deletes a future one, and keeps a past one.
+pub(crate) fn delete(draft: &mut Draft, id: MaintenanceWindowId) -> Result<CommandOutput, Rejection> {
+    let old = check::find::<MaintenanceWindow>(draft, id)?;
+    let at = draft.now;
+    if old.is_past(at) {
+        return Err(check::invalid("cannot delete a maintenance window that has already ended"));
+    }
+    if old.is_running(at) && old.start < at {
+        let ended = MaintenanceWindow { end: at, weekly: None, ..(*old).clone() };
+        draft.emit(Fact::WindowSet { window: Box::new(ended), at });
+    } else {
+        draft.emit(Fact::WindowDeleted { id, at });
+    }
+    Ok(CommandOutput::Changed)
+}
+
+/// Moves recurring windows that have ended to their next occurrence.
+pub(crate) fn process_due_windows(draft: &mut Draft) {
+    let now = draft.now;
+    let timers = draft.state.window_timers.clone();
+    let due = timers.iter().take_while(|(at, _)| *at <= now);
+    draft.budget.for_each(draft, due, |draft, (_, id)| {
+        let Some(old) = draft.state.windows.get(id).cloned() else { return };
+        let mut new = (*old).clone();
+        match old.weekly.as_ref().and_then(|weekly| weekly.next(now, old.end)) {
+            Some((start, end)) => (new.start, new.end) = (start, end),
+            None => new.weekly = None,
+        }
+        draft.emit(Fact::WindowSet { window: Box::new(new), at: now });
+    });
+}

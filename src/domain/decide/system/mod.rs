@@ -1,0 +1,5 @@
+//! The installation's own lifecycle: first start, intakes, restores and clock corrections.
+
+pub(crate) mod bootstrap;
+pub(crate) mod clock;
+pub(crate) mod door;

@@ -1,0 +1,134 @@
+//! Tests that the last administrator cannot be removed.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+
+use crate::access::token::Scope;
+use crate::command::desired::{Deletion, Desired, DesiredUser};
+use crate::command::{CommandOutput, CommandResult, NewToken, Operation, UserChange};
+use crate::decide::tests::world::World;
+use crate::id::{TokenId, UserId};
+use crate::query::access::last_administrator;
+use crate::user::Role;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+fn role(id: UserId, role: Role) -> Operation {
+    Operation::UpdateUser { id, change: Box::new(UserChange { role: Some(role), ..UserChange::default() }) }
+}
+
+fn token(world: &mut World, user: Option<UserId>, days: Option<u32>, of: Option<Role>) -> TokenId {
+    let sha256 = format!("{:064x}", world.state.objects_total);
+    let expires_at = days.map(|days| world.now.plus(DAY * days));
+    let (label, scope) = ("more".into(), Scope::Full);
+    let new = NewToken { sha256: sha256.into(), user, scope, role: of, label, expires_at };
+    TokenId::from(world.create(Operation::IssueToken(Box::new(new))))
+}
+
+/// An installation whose owner has the first token.
+fn installation() -> (World, UserId, TokenId) {
+    let mut world = World::new();
+    let eve = world.user("eve");
+    assert_eq!(world.submit(None, role(eve, Role::Owner)), CommandResult::Done(CommandOutput::Changed));
+    let first = *world.state.tokens.keys().next().unwrap();
+    (world, eve, first)
+}
+
+/// Desired configuration that makes `eve` a manager.
+fn desired_manager(world: &World, eve: UserId) -> Desired {
+    let user = &world.state.users[&eve];
+    Desired::User(Box::new(DesiredUser {
+        key: user.key.clone(),
+        email: user.email.clone(),
+        name: user.name.clone(),
+        role: Some(Role::User),
+        time_zone: None,
+        job_title: None,
+        description: None,
+        color: None,
+        contact_methods: None,
+        notification_rules: None,
+    }))
+}
+
+#[test]
+fn the_last_administrator_stays_whatever_is_asked() {
+    let (mut world, eve, first) = installation();
+    let (ann, cid) = (world.user("ann"), world.user("cid"));
+    // None of these makes another lasting administrator: a token of the account, of a manager, one that ends soon, a
+    // read-only one, and an admin without a token.
+    token(&mut world, None, None, None);
+    token(&mut world, Some(ann), None, Some(Role::Owner));
+    world.submit(None, role(cid, Role::Admin));
+    token(&mut world, Some(cid), None, Some(Role::Observer));
+    let asks = [
+        role(eve, Role::Observer),
+        role(eve, Role::LimitedUser),
+        Operation::RevokeToken { id: first },
+        Operation::Configure(vec![desired_manager(&world, eve)]),
+    ];
+    for (says, soon) in [("`eve` is the last owner or admin", false), ("would expire at 2", true)] {
+        if soon {
+            token(&mut world, Some(cid), Some(20), None);
+        }
+        for ask in &asks {
+            let before = (world.state.users.clone(), world.state.tokens.clone());
+            let CommandResult::Rejected(rejection) = world.submit(Some("ann"), ask.clone()) else {
+                panic!("{ask:?} was done")
+            };
+            let text = rejection.to_string();
+            assert!(text.contains(says) && text.contains("pd key create"), "{ask:?}: {text}");
+            assert_eq!((world.state.users.clone(), world.state.tokens.clone()), before);
+        }
+    }
+    // With another lasting administrator each of them is accepted.
+    token(&mut world, Some(cid), Some(31), None);
+    let before = world.state.clone();
+    for ask in asks {
+        world.state = before.clone();
+        assert_eq!(
+            world.submit(Some("ann"), ask.clone()),
+            CommandResult::Done(CommandOutput::Changed),
+            "{ask:?}"
+        );
+    }
+    world.state = before;
+    // Then the other is the last, and cannot be deleted either, by hand or by a file.
+    world.submit(None, role(eve, Role::User));
+    for ask in
+        [Operation::DeleteUser { id: cid }, Operation::Configure(vec![Desired::Gone(Deletion::User(cid))])]
+    {
+        let CommandResult::Rejected(rejection) = world.submit(Some("ann"), ask.clone()) else {
+            panic!("{ask:?}")
+        };
+        assert!(rejection.to_string().contains("`cid` is the last owner or admin"), "{rejection}");
+        // The server's own machine may do it, since a new token can be created there.
+        let before = world.state.clone();
+        assert_eq!(world.submit(None, ask), CommandResult::Done(CommandOutput::Changed));
+        world.state = before;
+    }
+}
+
+#[test]
+fn what_was_lost_already_stops_nobody() {
+    let (mut world, eve, first) = installation();
+    world.submit(None, role(eve, Role::Admin));
+    let soon = token(&mut world, Some(eve), Some(40), None);
+    assert_eq!(
+        world.submit(Some("ann"), Operation::RevokeToken { id: first }),
+        CommandResult::Done(CommandOutput::Changed)
+    );
+    assert_eq!(last_administrator(&world.state, world.now).unwrap().user.id, eve);
+    world.now = world.now.plus(DAY * 41);
+    assert!(last_administrator(&world.state, world.now).is_none());
+    assert_eq!(
+        world.submit(Some("ann"), Operation::RevokeToken { id: soon }),
+        CommandResult::Done(CommandOutput::Changed)
+    );
+    assert_eq!(world.submit(Some("ann"), role(eve, Role::User)), CommandResult::Done(CommandOutput::Changed));
+    // A token without an end counts forever.
+    world.submit(None, role(eve, Role::Owner));
+    token(&mut world, Some(eve), None, None);
+    assert_eq!(last_administrator(&world.state, world.now).unwrap().until, Timestamp::MAX);
+}

@@ -1,0 +1,7 @@
+//! Tests of the rules for credentials and access.
+
+mod administrators;
+mod credentials;
+mod offboarding;
+mod quotas;
+mod sign_in;

@@ -1,0 +1,108 @@
+//! Users who leave, and rotations that change.
+
+use crate::command::Operation;
+use crate::decide::tests::script::run;
+use crate::decide::tests::world::World;
+use crate::incident::Status;
+use crate::notification::notice::Notice;
+use crate::on_call::schedule::rotation::RotationChange;
+use crate::query::offboarding::duties;
+
+fn team(story: &str) -> World {
+    let mut world = run(&format!("schedule ops ann,bob,cid 10h; {story}")).0;
+    world.take_notices();
+    world
+}
+
+fn offboard(world: &World, name: &str, to: Option<&str>) -> Operation {
+    let (user, to) = (world.user(name), to.map(|name| world.user(name)));
+    let successors = duties(&world.state, user, world.now).into_iter().map(|duty| (duty, to)).collect();
+    Operation::Offboard { user, successors }
+}
+
+#[test]
+fn who_is_on_call_stays_unless_they_leave() {
+    for (leaves, to, expected) in [
+        ("ann", None, "bob cid bob cid"),
+        ("cid", None, "bob ann bob ann"),
+        ("bob", None, "cid ann cid ann"),
+        ("ann", Some("eve"), "bob cid eve bob"),
+    ] {
+        let mut world = team("policy @ops 30m; 42h");
+        world.accepts(Some("eve"), offboard(&world, leaves, to));
+        assert_eq!(world.on_call("ops", &[42, 50, 60, 70]), expected, "{leaves}");
+        assert!(!world.state.users.contains_key(&world.user(leaves)));
+    }
+}
+
+#[test]
+fn past_shifts_stay_as_they_were_served() {
+    let mut world = team("policy @ops 30m; 42h");
+    let schedule = world.schedule_id("ops");
+    let layers = vec![world.state.schedules[&schedule].layers[0].id];
+    let change = RotationChange { add: vec![world.user("eve")], ..RotationChange::default() };
+    world.accepts(None, Operation::ChangeRotation { schedule, layers, change });
+    assert_eq!(
+        world.on_call("ops", &[0, 10, 20, 30, 41, 42, 50, 60, 70]),
+        "ann bob cid ann bob bob cid ann eve"
+    );
+}
+
+fn assignees(world: &World) -> String {
+    let incident = world.state.incidents.values().next().unwrap();
+    Vec::from_iter(incident.assignments.iter().map(|assignment| world.name(assignment.user))).join(" ")
+}
+
+#[test]
+fn an_incident_that_only_they_were_working_on_pages_again() {
+    for (to, paged) in [(None, "bob"), (Some("cid"), "cid")] {
+        let mut world = team("policy @ops 30m; 1h trigger db; 61m ann ack 1");
+        world.accepts(Some("eve"), offboard(&world, "ann", to));
+        let incident = world.state.incidents.values().next().unwrap();
+        assert_eq!(incident.status, Status::Triggered);
+        assert_eq!(assignees(&world), paged);
+    }
+}
+
+#[test]
+fn an_incident_keeps_escalating_after_a_successor_takes_over() {
+    let mut world = team("policy ann,bob 30m / eve 30m; 1h trigger db");
+    world.accepts(Some("eve"), offboard(&world, "ann", Some("cid")));
+    assert_eq!(assignees(&world), "cid bob");
+    world.wait_until(world.now.plus(std::time::Duration::from_mins(31)));
+    assert_eq!(assignees(&world), "eve");
+}
+
+#[test]
+fn an_incident_that_reached_them_through_a_team_is_handed_over() {
+    for (to, assigned) in [(None, "bob"), (Some("cid"), "bob cid")] {
+        let mut world = team("team dba ann,bob; policy +dba 30m; 1h trigger db; 61m ann ack 1");
+        world.accepts(Some("eve"), offboard(&world, "ann", to));
+        assert_eq!(assignees(&world), assigned);
+    }
+}
+
+#[test]
+fn a_level_that_is_theirs_alone_needs_a_successor_who_is_told() {
+    let mut world = team("policy ann 30m / ann,cid 30m; override ops ann 12h 14h");
+    world.rejects(
+        Some("eve"),
+        offboard(&world, "ann", None),
+        "ann has on-call duties that nobody else covers",
+    );
+    world.rejects(Some("eve"), offboard(&world, "ann", Some("ann")), "must be a different user");
+    world.accepts(Some("eve"), offboard(&world, "ann", Some("cid")));
+    assert!(world.state.policies[&world.policy].rules.iter().all(|rule| rule.targets.len() == 1));
+    assert!(world.take_notices().contains(&("cid".to_owned(), Notice::TookOverLevel(world.policy))));
+    assert_eq!(world.on_call("ops", &[13]), "cid");
+}
+
+#[test]
+fn a_plan_that_is_out_of_date_does_nothing() {
+    let mut world = team("policy @ops 30m");
+    let plan = offboard(&world, "ann", None);
+    let event = world.event(crate::event::EventAction::Trigger, "db", 1, std::time::Duration::ZERO);
+    world.decide(&[event]);
+    world.rejects(Some("eve"), plan, "have changed in the meantime");
+    assert_eq!(world.on_call("ops", &[0]), "ann");
+}

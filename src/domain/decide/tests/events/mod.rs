@@ -1,0 +1,9 @@
+//! Tests of the rules for events.
+
+mod orchestrations;
+mod quarantine;
+mod replay;
+mod retried_events;
+mod rules;
+mod sender_order;
+mod severity;

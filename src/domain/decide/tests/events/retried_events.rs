@@ -1,0 +1,59 @@
+//! Tests of events that their sender sends again, because a response was lost.
+
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use crate::decide::input::Input;
+use crate::decide::tests::world::World;
+use crate::event::EventAction;
+use crate::evolve::{SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX, evolve, snapshot};
+use crate::fact::Fact;
+
+/// An event with a sender's id.
+fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, door: u128) -> Input {
+    match world.event(action, key, door, Duration::ZERO) {
+        Input::Event(mut event) => {
+            event.sent_as = Some(Uuid::from_u128(sent_as));
+            Input::Event(event)
+        }
+        other => other,
+    }
+}
+
+#[test]
+fn an_event_is_taken_once_whichever_door_it_comes_by() {
+    let mut world = World::new();
+    let first = event(&mut world, 1, EventAction::Trigger, "k", 1);
+    world.decide(&[first]);
+    let close = event(&mut world, 2, EventAction::Resolve, "k", 1);
+    world.decide(&[close]);
+    assert_eq!((world.state.incidents_total, world.state.open_alerts.len()), (1, 0));
+    // Twice in one batch, by another door, a day later: what was resolved stays resolved.
+    world.now = world.now.plus(Duration::from_secs(24 * 60 * 60));
+    let again = [1, 2].map(|door| event(&mut world, 1, EventAction::Trigger, "k", door));
+    assert!(matches!(world.decide(&again)[..], [Fact::EventsUnapplied(_)]));
+    // So it does after a start from a snapshot.
+    world.state = snapshot::restore(snapshot::records(&world.state));
+    let again = event(&mut world, 1, EventAction::Trigger, "k", 3);
+    assert!(matches!(world.decide(&[again])[..], [Fact::EventsUnapplied(_)]));
+    let another = event(&mut world, 3, EventAction::Trigger, "k", 1);
+    world.decide(&[another]);
+    assert_eq!(world.state.open_alerts.len(), 1);
+}
+
+#[test]
+fn what_is_remembered_has_bounds() {
+    let mut world = World::new();
+    let mut take = |sent_as: usize, at| {
+        let sent_as = Uuid::from_u128(sent_as as u128);
+        evolve(&mut world.state, &Fact::EventTaken { sent_as, at });
+        (world.state.seen_events.len(), world.state.seen_event_order.len())
+    };
+    let start = crate::decide::tests::world::START;
+    for n in 0..=SEEN_EVENTS_MAX {
+        take(n, start);
+    }
+    assert_eq!(take(SEEN_EVENTS_MAX + 1, start), (SEEN_EVENTS_MAX, SEEN_EVENTS_MAX));
+    assert_eq!(take(SEEN_EVENTS_MAX + 2, start.plus(SEEN_EVENTS_KEPT_FOR + Duration::from_secs(1))), (1, 1));
+}

@@ -1,0 +1,10 @@
+//! Tests of the rules for incident commands.
+
+mod acknowledgement;
+mod combinations;
+pub(crate) mod commands;
+mod major_incidents;
+mod responders;
+mod scenarios;
+mod undo;
+mod undo_at_once;

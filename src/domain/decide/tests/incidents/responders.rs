@@ -1,0 +1,173 @@
+//! Tests of responder requests, status updates, notes and links.
+
+use crate::access::token::Scope;
+use crate::command::{CommandOutput, CommandResult, NewToken, Operation};
+use crate::decide::input::Input;
+use crate::decide::tests::script::{check, run};
+use crate::decide::tests::world::World;
+use crate::id::IncidentNumber;
+use crate::incident::LogEntryKind;
+use crate::incident::responder::Reply;
+use crate::user::Role;
+
+#[test]
+fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
+    check(
+        "0m trigger db; 1m ann ack 1; 2m ann ask 1 bob,cid; 3m bob join 1; 4m cid decline 1; \
+         5m ann ask 1 bob,cid; 3h",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         1m: #1 acknowledged
+         2m: ask bob, ask cid
+         3m: bob joined
+         4m: cid declined
+         5m: ask cid",
+    );
+    // Acknowledging is an answer, too; a request can be cancelled; an answer can be changed.
+    check(
+        "0m trigger db; 1m ann ask 1 bob,cid; 2m bob ack 1; 3m ann cancel 1; 4m cid join 1; 5m cid decline 1",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         1m: ask bob, ask cid
+         2m: #1 acknowledged, bob joined
+         3m: cid cancelled
+         4m: cid joined
+         5m: cid declined",
+    );
+    check(
+        "silent cid; 0m trigger db; 1m ann ask 1 cid; 2m bob join 1; 3m ann resolve 1; 4m ann ask 1 bob",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         1m: #1 level 0: NoContactMethod
+         2m: rejected: you have no responder request for incident #1: acknowledge it, or add yourself as a responder
+         3m: #1 resolved (Requested)
+         4m: rejected: incident #1 is already resolved",
+    );
+    let (world, _) = run("0m trigger db; 1m ann ask 1 bob; 2m bob join 1");
+    let responder = &world.state.incidents[&IncidentNumber::new(1)].responders[0];
+    assert_eq!((responder.reply, &*responder.message), (Reply::Joined, "help"));
+}
+
+#[test]
+fn a_policy_is_asked_as_its_first_level() {
+    let (mut world, _) = run("policy bob,cid 5m / ann 5m; 0m trigger db; 1m bob ack 1");
+    let (incident, policy) = (IncidentNumber::new(1), world.policy);
+    let mut ask = |policies: Vec<_>| {
+        let ask = Operation::RequestResponders { incident, message: "".into(), users: vec![], policies };
+        world.submit(Some("ann"), ask)
+    };
+    assert!(matches!(ask(vec![]), CommandResult::Rejected(_)));
+    assert_eq!(ask(vec![policy]), CommandResult::Done(CommandOutput::Changed));
+    assert_eq!(ask(vec![policy]), CommandResult::Done(CommandOutput::Unchanged));
+    let asked = world.state.incidents[&incident].responders.iter();
+    let asked: Vec<_> = asked.map(|responder| world.name(responder.user).to_owned()).collect();
+    assert_eq!(asked, ["bob", "cid"]);
+}
+
+#[test]
+fn subscribers_are_told_also_that_it_is_over() {
+    check(
+        "0m trigger db; 1m ann subscribe 1 bob,cid,bob; 2m ann tell 1 soon; 3m ann resolve 1; 4m ann tell 1 over",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         2m: tell bob, tell cid
+         3m: #1 resolved (Requested), page bob, page cid
+         4m: tell bob, tell cid",
+    );
+    let (mut world, _) = run("0m trigger db; 1m ann subscribe 1 bob,cid");
+    let incident = IncidentNumber::new(1);
+    let bob = world.user("bob");
+    let ask = Operation::ChangeSubscribers { incident, add: vec![], remove: vec![bob, world.user("eve")] };
+    assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Changed));
+    assert_eq!(world.state.incidents[&incident].subscribers, [world.user("cid")]);
+    let again = Operation::ChangeSubscribers { incident, add: vec![], remove: vec![bob] };
+    assert_eq!(world.submit(Some("ann"), again), CommandResult::Done(CommandOutput::Unchanged));
+    let nothing = Operation::UpdateStatus { incident, subject: "".into(), message: " ".into() };
+    assert!(matches!(world.submit(Some("ann"), nothing), CommandResult::Rejected(_)));
+}
+
+#[test]
+fn notes_are_changed_by_their_author_or_an_admin() {
+    let (mut world, _) = run("0m trigger db; 1m ann ack 1");
+    let incident = IncidentNumber::new(1);
+    let note = Operation::AddNote { incident, content: "a fuse".into() };
+    let CommandResult::Done(CommandOutput::Note(_, entry)) = world.submit(Some("ann"), note) else {
+        panic!()
+    };
+    let edit = |content: &str| Operation::EditNote { incident, entry, content: content.into() };
+    let mut refused = |user: &str, ask: Operation, says: &str| {
+        let CommandResult::Rejected(rejection) = world.submit(Some(user), ask) else { panic!("{says}") };
+        assert!(rejection.to_string().contains(says), "{rejection}");
+    };
+    refused("bob", edit("a switch"), "only the author or an admin");
+    refused("ann", edit("  "), "content cannot be empty");
+    refused(
+        "ann",
+        Operation::EditNote { incident, entry: 0, content: "x".into() },
+        "note 0 of incident #1 not found",
+    );
+    refused("ann", Operation::DeleteNote { incident, entry: 99 }, "note 99 of incident #1 not found");
+    assert_eq!(world.submit(Some("ann"), edit("a fuse")), CommandResult::Done(CommandOutput::Unchanged));
+    assert_eq!(world.submit(Some("ann"), edit("two fuses")), CommandResult::Done(CommandOutput::Changed));
+    let says = |world: &World| world.state.incidents[&incident].log_entry(entry).unwrap().what.clone();
+    let edited = says(&world);
+    assert!(
+        matches!(edited, LogEntryKind::Annotated { content, edited: Some(_) } if &*content == "two fuses")
+    );
+    // The account itself may do it.
+    assert_eq!(
+        world.submit(None, Operation::DeleteNote { incident, entry }),
+        CommandResult::Done(CommandOutput::Changed)
+    );
+    assert!(matches!(says(&world), LogEntryKind::NoteDeleted { .. }));
+}
+
+#[test]
+fn a_limited_token_changes_only_its_own_notes() {
+    let responder = Some(Role::LimitedUser);
+    // The note's author, the token's user and role, and the user whom the request names.
+    for (author, owner, role, named, may) in [
+        (Some("ann"), None, responder, None, false),
+        (Some("ann"), None, responder, Some("ann"), false),
+        (Some("ann"), None, responder, Some("eve"), false),
+        (Some("ann"), Some("eve"), responder, Some("eve"), false),
+        (Some("ann"), Some("ann"), responder, Some("ann"), true),
+        (Some("ann"), Some("eve"), None, Some("eve"), true),
+        (Some("ann"), None, None, None, true),
+        (Some("ann"), None, None, Some("ann"), true),
+        (None, None, responder, None, true),
+    ] {
+        let (mut world, _) = run("0m trigger db");
+        let change = crate::command::UserChange { role: Some(Role::Admin), ..Default::default() };
+        world.submit(None, Operation::UpdateUser { id: world.user("eve"), change: change.into() });
+        let incident = IncidentNumber::new(1);
+        let note = world.submit(author, Operation::AddNote { incident, content: "a fuse".into() });
+        let CommandResult::Done(CommandOutput::Note(_, entry)) = note else { panic!("{note:?}") };
+        let (user, sha256) = (owner.map(|name| world.user(name)), "cd".repeat(32).into());
+        let new = NewToken { sha256, user, scope: Scope::Full, role, label: "bot".into(), expires_at: None };
+        let token = world.create(Operation::IssueToken(new.into())).into();
+        let edit = Operation::EditNote { incident, entry, content: "a switch".into() };
+        for operation in [edit, Operation::DeleteNote { incident, entry }] {
+            let Input::Command(mut command) = world.command(named, operation) else { unreachable!() };
+            command.actor.token = Some(token);
+            world.decide(&[Input::Command(command.clone())]);
+            let is_done = matches!(world.state.command_results[&command.id], CommandResult::Done(_));
+            assert_eq!(is_done, may, "{author:?} {owner:?} {role:?} {named:?}: {:?}", command.operation);
+        }
+    }
+}
+
+#[test]
+fn links_lead_somewhere_and_are_there_once() {
+    let (mut world, _) = run("0m trigger db");
+    let incident = IncidentNumber::new(1);
+    let mut add = |href: &str| {
+        let ask = Operation::AddLink { incident, href: href.into(), text: "runbook".into() };
+        world.submit(Some("ann"), ask)
+    };
+    let first = add("https://wiki/db");
+    let CommandResult::Done(CommandOutput::Entry(_, entry)) = first else { panic!("{first:?}") };
+    assert_eq!(add("https://wiki/db"), first);
+    for href in ["javascript:alert(1)", "https://", "wiki/db", "https://a b", "", "ftp://wiki"] {
+        assert!(matches!(add(href), CommandResult::Rejected(_)), "{href}");
+    }
+    let remove = Operation::RemoveLink { incident, entry };
+    assert_eq!(world.submit(Some("bob"), remove.clone()), CommandResult::Done(CommandOutput::Changed));
+    assert!(matches!(world.submit(Some("bob"), remove), CommandResult::Rejected(_)));
+}

@@ -1,0 +1,86 @@
+//! Tests that an action has no effect if it is undone at once.
+
+use std::time::Duration;
+
+use proptest::prelude::*;
+
+use crate::command::{CommandOutput, CommandResult, Operation, StatusChange};
+use crate::decide::tests::script::change;
+use crate::decide::tests::system::properties::{Step, check_state, run, run_held, steps};
+use crate::decide::tests::world::World;
+use crate::id::IncidentNumber;
+use crate::incident::PageId;
+use crate::state::State;
+
+fn undoable(world: &World, action: u8, number: u64, other: u64) -> Operation {
+    let mut change = change(number);
+    match action {
+        0 => change.status = Some(StatusChange::Acknowledged),
+        1 => change.assignees = Some(vec![world.user("cid")]),
+        2 => change.escalation_level = Some(1),
+        3 => {
+            let incidents = vec![IncidentNumber::new(number), IncidentNumber::new(other)];
+            return Operation::Snooze { incidents, duration: Duration::from_secs(60), if_open: true };
+        }
+        _ => {
+            let sources = vec![IncidentNumber::new(other)];
+            return Operation::Merge { into: IncidentNumber::new(number), sources };
+        }
+    }
+    Operation::UpdateIncidents(vec![change])
+}
+
+/// The state without what an undo leaves behind: log entries, counters, and messages that were planned again.
+fn without_undo_traces(state: &State) -> State {
+    let mut essence = State {
+        command_results: Default::default(),
+        command_records: Default::default(),
+        last_actions: Default::default(),
+        timed: Default::default(),
+        pages_total: 0,
+        ..state.clone()
+    };
+    for number in state.incidents.keys() {
+        let incident = std::sync::Arc::make_mut(essence.incidents.get_mut(number).unwrap());
+        incident.timeline.clear();
+        (incident.revision, incident.updated_at, incident.acted) = (0, incident.created_at, None);
+        incident.alerts.retain(|alert| alert.moved.is_none());
+        for page in &mut incident.escalation.pages {
+            (page.id, page.at) = (PageId::new(0, 0), None);
+        }
+        incident.escalation.pages.sort_by_key(|page| page.user);
+        for unsure in &mut incident.escalation.unsure {
+            unsure.again = false;
+        }
+    }
+    essence
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+
+    #[test]
+    fn an_action_that_is_undone_at_once_has_never_been(
+        steps in steps(),
+        held in any::<bool>(),
+        action in 0..5u8,
+        number in 1..6u64,
+        other in 1..6u64,
+    ) {
+        // A user without contact methods is not paged again, so the escalation would differ.
+        let steps: Vec<_> =
+            steps.into_iter().filter(|step| !matches!(step, Step::DropContacts(_))).collect();
+        let mut world = if held { run_held(&steps) } else { run(&steps) };
+        let ask = undoable(&world, action, number, other);
+        let before = world.state.clone();
+        if world.submit(Some("ann"), ask) == CommandResult::Done(CommandOutput::Changed)
+            && before.users.contains_key(&world.user("ann"))
+        {
+            check_state(&world.state);
+            let undone = world.submit(Some("ann"), Operation::Undo);
+            check_state(&world.state);
+            prop_assert!(matches!(undone, CommandResult::Done(CommandOutput::Undone(_))), "{:?}", undone);
+            prop_assert_eq!(without_undo_traces(&world.state), without_undo_traces(&before));
+        }
+    }
+}

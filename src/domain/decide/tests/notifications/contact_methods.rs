@@ -1,0 +1,227 @@
+//! Whether messages reach somebody: tests, results and codes of contact methods.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::command::{ContactMethodChange, IncidentChange, NewContactMethod, Operation, StatusChange};
+use crate::decide::input::Input;
+use crate::decide::tests::incidents::commands::{assert_done, assert_rejected};
+use crate::decide::tests::world::{World, sealed};
+use crate::event::EventAction;
+use crate::fact::Fact;
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incident::{NotifyOutcome, PageId};
+use crate::notification::answer::conversation::{About, Delivery, SentMessage};
+use crate::notification::answer::{Answer, Effect, Said, Writer};
+use crate::notification::id::NotificationId;
+use crate::notification::page::UserPaged;
+use crate::notification::purpose::Purpose;
+use crate::notify;
+use crate::query::replies::plan::plan;
+use crate::user::consent::{Address, Consent, ConsentChange};
+use crate::user::{Channel, ContactHealth, Urgency};
+
+fn world() -> (World, UserId) {
+    let world = World::new();
+    let ann = world.user("ann");
+    (world, ann)
+}
+
+fn add(world: &mut World, by: &str, channel: Channel, address: &str) -> ContactMethodId {
+    let user = world.user("ann");
+    let before: Vec<_> = world.state.users[&user].contact_methods.iter().map(|method| method.id).collect();
+    let method = Box::new(NewContactMethod {
+        channel,
+        label: "m".into(),
+        address: sealed(address),
+        country_code: None,
+        send_short_email: false,
+        secret: None,
+    });
+    world.submit(Some(by), Operation::CreateContactMethod { user, method });
+    let methods = &world.state.users[&user].contact_methods;
+    methods.iter().map(|method| method.id).find(|id| !before.contains(id)).unwrap()
+}
+
+fn health(world: &World, id: ContactMethodId) -> ContactHealth {
+    let user = world.user("ann");
+    world.state.users[&user].contact_method(id).unwrap().health.clone()
+}
+
+/// The last test message that was planned.
+fn last_test(world: &World) -> UserPaged {
+    let mut tests = world.log.iter().rev().filter_map(|(_, fact)| match fact {
+        Fact::UserPaged(paged) if paged.purpose == Purpose::Ping => Some((**paged).clone()),
+        _ => None,
+    });
+    tests.next().unwrap()
+}
+
+/// The outcome of a message about an incident; 0: of a test.
+fn end(world: &mut World, id: ContactMethodId, number: u64, outcome: NotifyOutcome) {
+    let user = world.user("ann");
+    let channel = world.state.users[&user].contact_method(id).unwrap().channel;
+    let input = Input::Notify(notify::Fact::NotificationEnded {
+        id: NotificationId::new(PageId::new(0, 1), 0),
+        number: (number > 0).then_some(IncidentNumber::new(number)),
+        recipient: user.into(),
+        channel,
+        contact_method: id,
+        outcome,
+        at: world.now,
+        informs: false,
+    });
+    world.decide(&[input]);
+}
+
+#[test]
+fn each_result_of_a_test_is_recorded() {
+    let (mut world, ann) = world();
+    let mail = world.state.users[&ann].contact_methods[0].id;
+    let sms = add(&mut world, "eve", Channel::Sms, "+49170");
+    assert_done(&mut world, Operation::TestContactMethods { user: ann });
+    let test = last_test(&world);
+    assert_eq!((test.number, test.recipient, test.urgency), (None, ann.into(), Urgency::High));
+    assert_eq!(test.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [mail, sms]);
+    assert!(test.steps.iter().all(|step| step.due == world.now));
+
+    let sent = || NotifyOutcome::Sent { receipt: "r".into() };
+    let mut times = Vec::new();
+    for number in [0, 0, 7, 0] {
+        world.now = world.now.plus(Duration::from_secs(1));
+        end(&mut world, mail, number, sent());
+        times.push(health(&world, mail).sent_at.unwrap().since(test.at).as_secs());
+    }
+    assert_eq!(times, [1, 2, 2, 4], "a page with the same result is not recorded so soon");
+    end(&mut world, mail, 7, NotifyOutcome::Unknown { reason: "no answer".into() });
+    let known = health(&world, mail);
+    assert_eq!((known.failure.as_deref(), known.is_unconfirmed), (Some("no answer"), true));
+    end(&mut world, mail, 7, NotifyOutcome::Failed { reason: "no such user".into() });
+    let known = health(&world, mail);
+    assert_eq!((known.failure.as_deref(), known.is_unconfirmed), (Some("no such user"), false));
+    assert!(known.sent_at.is_some());
+    // The provider reports later that a test did not arrive.
+    end(&mut world, sms, 0, sent());
+    let report = Operation::ReportUndelivered {
+        incidents: Vec::new(),
+        user: ann,
+        contact_method: sms,
+        receipt: "r".into(),
+        reason: "switched off".into(),
+        resend: false,
+    };
+    world.submit(None, report);
+    assert_eq!(health(&world, sms).failure.as_deref(), Some("switched off"));
+}
+
+#[test]
+fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
+    let (mut world, ann) = world();
+    let sms = add(&mut world, "eve", Channel::Sms, "+49170");
+    let tested = || Operation::Answer { contact_method: sms, incidents: Vec::new(), operations: Vec::new() };
+    let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
+    world.decide(&[event]);
+
+    for about in [About::Incidents { asks: vec![IncidentNumber::new(1)], informs: Vec::new() }, About::Test] {
+        world.now = world.now.plus(Duration::from_secs(1));
+        let (channel, at, delivery) = (Channel::Sms, world.now, Delivery::Accepted("r".into()));
+        world.state.conversations.add_message(
+            ann,
+            Arc::new(SentMessage { id: None, channel, contact_method: sms, at, about, delivery }),
+        );
+    }
+    let effect_of_4 = |world: &World| {
+        let fingerprints = vec![sealed("+49170").fingerprint];
+        let address = Address { channel: Channel::Sms, fingerprints, country_code: None };
+        let from = Writer::Address { address, reply_to: None };
+        let answer = Answer {
+            id: None,
+            from,
+            written_at: world.now,
+            said: Said::Text("4".into()),
+            during_outage: false,
+        };
+        plan(&world.state, &answer, world.now).result.effect
+    };
+    assert_eq!(effect_of_4(&world), Effect::Tested);
+    world.submit(Some("ann"), tested());
+    assert_eq!(health(&world, sms).test_answered_at, Some(world.now));
+    assert!(matches!(effect_of_4(&world), Effect::Applied { done, .. } if !done.is_empty()));
+}
+
+#[test]
+fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
+    let (mut world, ann) = world();
+    let mail = add(&mut world, "ann", Channel::Email, "ann@home.example");
+    assert!(!health(&world, mail).unverified);
+    // An administrator's addition sends nothing; one's own gets the code at once, and nothing else does.
+    let pages = world.state.pages_total;
+    let sms = add(&mut world, "eve", Channel::Sms, "+49170");
+    assert!(health(&world, sms).unverified && world.state.pages_total == pages);
+    let ntfy = add(&mut world, "ann", Channel::Ntfy, "topic");
+    assert_eq!(last_test(&world).steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [ntfy]);
+    assert_eq!(last_test(&world).urgency, Urgency::Low, "a code wakes nobody");
+
+    let verify =
+        |id, address: &str| Operation::VerifyContactMethod { user: ann, id, address: address.into() };
+    assert_rejected(&mut world, verify(ntfy, "other"), "the address has changed");
+    assert_done(&mut world, verify(ntfy, "topic"));
+    assert!(!health(&world, ntfy).unverified);
+    let change = ContactMethodChange { address: Some(sealed("new")), ..ContactMethodChange::default() };
+    world.submit(
+        Some("ann"),
+        Operation::UpdateContactMethod { user: ann, id: ntfy, change: Box::new(change) },
+    );
+    assert!(health(&world, ntfy).unverified);
+    assert_eq!(last_test(&world).steps[0].contact.address, sealed("new"));
+
+    let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
+    world.decide(&[event]);
+    let number = IncidentNumber::new(1);
+    let change = IncidentChange { status: Some(StatusChange::Acknowledged), ..IncidentChange::of(number) };
+    let operations = vec![Operation::UpdateIncidents(vec![change])];
+    let answer = Operation::Answer { contact_method: sms, incidents: vec![number], operations };
+    world.submit(Some("ann"), answer);
+    assert!(!health(&world, sms).unverified);
+}
+
+#[test]
+fn a_stop_marks_the_telephone_and_is_told_once_by_the_other_methods() {
+    use Consent::{Given, Withdrawn};
+    let (mut world, ann) = world();
+    let mail = world.state.users[&ann].contact_methods[0].id;
+    let sms = add(&mut world, "eve", Channel::Sms, "+49170");
+    let start = world.now;
+    let text = |second, consent| Operation::ChangeConsent {
+        address: Address { channel: Channel::Sms, fingerprints: vec!["+49170".into()], country_code: None },
+        change: ConsentChange { at: start.plus(Duration::from_secs(second)), consent },
+    };
+    // Polling reads the earlier texts again.
+    for (second, consent, is_blocked, notices) in [
+        (0, Given, false, 0),
+        (1, Withdrawn, true, 1),
+        (1, Withdrawn, true, 1),
+        (0, Given, true, 1),
+        (1, Given, false, 1),
+        (1, Withdrawn, false, 1),
+        (3, Withdrawn, true, 2),
+        (1, Given, true, 2),
+    ] {
+        world.submit(None, text(second, consent));
+        let told = world.log.iter().filter_map(|(_, fact)| match fact {
+            Fact::UserPaged(paged) if paged.purpose == Purpose::OptedOut => {
+                Some(paged.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>())
+            }
+            _ => None,
+        });
+        assert_eq!(told.collect::<Vec<_>>(), vec![vec![mail]; notices], "{second} {consent:?}");
+        assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked, "{second} {consent:?}");
+    }
+    // Only a test shows that a START was missed.
+    world.now = start.plus(Duration::from_secs(9));
+    for (number, is_blocked) in [(7, true), (0, false)] {
+        end(&mut world, sms, number, NotifyOutcome::Sent { receipt: "r".into() });
+        world.submit(None, text(3, Withdrawn));
+        assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked);
+    }
+}

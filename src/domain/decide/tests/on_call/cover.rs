@@ -1,0 +1,93 @@
+//! Requests for cover, and what is passed on at a handoff.
+
+use crate::command::Operation;
+use crate::decide::tests::script::{check, run};
+use crate::decide::tests::world::{World, hours};
+use crate::evolve::snapshot::{records, restore};
+use crate::notification::notice::Notice;
+use crate::on_call::cover::Offer;
+use crate::on_call::schedule::changes::NewOverride;
+use crate::span::Span;
+
+const ACCEPT: Operation = Operation::AcceptCover { number: 1 };
+
+fn team(more: &str) -> World {
+    let mut world = run(&format!("schedule ops ann,bob,cid 10h; policy @ops 30m; {more}")).0;
+    world.take_notices();
+    world
+}
+
+fn offer(world: &World, within: Span) -> Operation {
+    let (schedule, user) = (world.schedule_id("ops"), world.user("ann"));
+    Operation::AskForCover(Box::new(Offer {
+        schedule,
+        user,
+        shifts: vec![within],
+        asked: Vec::new(),
+        note: "".into(),
+    }))
+}
+
+#[test]
+fn the_first_who_accepts_has_only_the_shifts_of_who_has_asked() {
+    let mut world = team("");
+    world.accepts(Some("ann"), offer(&world, hours(5, 35)));
+    assert_eq!(world.take_notices().len(), 2);
+    assert_eq!(world.on_call("ops", &[6]), "ann");
+    world.rejects(Some("ann"), offer(&world, hours(6, 7)), "request 1 already includes that time");
+    world.rejects(Some("ann"), ACCEPT, "your own shifts");
+    world.accepts(Some("cid"), ACCEPT);
+    assert!(matches!(&world.take_notices()[..], [(name, Notice::ShiftLost(_))] if name == "ann"));
+    world.rejects(Some("bob"), ACCEPT, "cid has already taken these shifts");
+    world.rejects(Some("ann"), Operation::WithdrawCover { number: 1 }, "cid has already taken");
+    world.accepts(Some("cid"), ACCEPT);
+    assert_eq!(world.on_call("ops", &[4, 5, 10, 30, 35]), "ann cid bob cid ann");
+    assert_eq!(restore(records(&world.state)), world.state);
+}
+
+#[test]
+fn who_is_away_then_is_not_asked_and_what_has_changed_hands_is_not_taken() {
+    let mut world = team("away bob 6h 7h");
+    world.rejects(Some("ann"), offer(&world, hours(10, 20)), "ann is not on call for ops");
+    world.accepts(Some("ann"), offer(&world, hours(5, 10)));
+    assert_eq!(world.take_notices(), [("cid".to_owned(), Notice::CoverAsked(1))]);
+    let Span { start, end } = hours(8, 10);
+    let new = NewOverride { user: world.user("eve"), start, end };
+    world.accepts(None, Operation::CreateOverride { schedule: world.schedule_id("ops"), new });
+    world.accepts(Some("cid"), ACCEPT);
+    assert_eq!(world.on_call("ops", &[5, 8]), "cid eve");
+}
+
+#[test]
+fn a_request_that_is_withdrawn_or_over_gives_nothing() {
+    let mut world = team("");
+    world.accepts(Some("ann"), offer(&world, hours(1, 2)));
+    world.wait_until(hours(1, 2).end);
+    world.rejects(Some("bob"), ACCEPT, "no longer has any of these shifts");
+    world.accepts(Some("ann"), Operation::WithdrawCover { number: 1 });
+    world.rejects(Some("bob"), ACCEPT, "was withdrawn");
+}
+
+#[test]
+fn a_handoff_has_a_message_only_if_something_is_open() {
+    check(
+        "schedule ops ann,bob 1h; policy @ops 30m; 70m trigger db; 71m bob ack 1; 150m resolve db; 5h",
+        "70m: #1 opened, #1 level 1 bob (bob by ops), page bob
+         71m: #1 acknowledged
+         120m: handoff to ann
+         150m: #1 alert over, #1 resolved (AlertsResolved)",
+    );
+}
+
+#[test]
+fn a_note_is_passed_on_once() {
+    let mut world = team("");
+    let schedule = world.schedule_id("ops");
+    world.accepts(Some("ann"), Operation::LeaveHandoffNote { schedule, text: "db-2 is rebuilding".into() });
+    world.wait_until(hours(0, 50).end);
+    assert_eq!(
+        world.take_notices(),
+        [("bob".to_owned(), Notice::Handoff { schedule, at: hours(0, 10).end })]
+    );
+    assert_eq!(restore(records(&world.state)), world.state);
+}

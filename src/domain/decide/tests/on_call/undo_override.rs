@@ -1,0 +1,245 @@
+//! Tests of undoing a change of an override: who is on call then, and when it is rejected.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use proptest::prelude::*;
+
+use crate::command::{CommandOutput, CommandResult, Operation};
+use crate::decide::tests::script::{check, run, since_start};
+use crate::decide::tests::world::{START, World, layer};
+use crate::evolve::snapshot::{records, restore};
+use crate::id::{OverrideId, ScheduleId};
+use crate::on_call::schedule::changes::NewOverride;
+use crate::on_call::schedule::{Override, Schedule, join_by_user};
+use crate::span::Span;
+use crate::state::State;
+
+/// Who is on call in the first hour: `0m ann, 10m cid, 20m ann`.
+fn on_call(world: &World, state: &State, from: u64, until: u64) -> String {
+    let at = |minutes: u64| START.plus(Duration::from_secs(60 * minutes));
+    let schedule = &state.schedules[&world.schedule_id("ops")];
+    let shifts = state.resolve_schedule(schedule).shifts(Span { start: at(from), end: at(until) });
+    let told = |(span, user): &(Span, _)| format!("{} {}", since_start(span.start), world.name(*user));
+    join_by_user(&shifts).iter().map(told).collect::<Vec<_>>().join(", ")
+}
+
+#[track_caller]
+fn check_on_call(story: &str, expected: &str) {
+    let (world, told) = run(&format!("schedule ops ann 10h; {story}"));
+    assert_eq!(on_call(&world, &world.state, 0, 60), expected, "{story}\n{told}");
+}
+
+#[test]
+fn one_that_was_made_is_taken_back_but_for_what_was_served() {
+    check_on_call("1m ann cover ops cid 5m 30m", "0m ann, 5m cid, 30m ann");
+    check_on_call("1m ann cover ops cid 5m 30m; 2m ann undo", "0m ann");
+    check_on_call("1m ann cover ops cid 5m 30m; 8m ann undo", "0m ann, 5m cid, 8m ann");
+    check_on_call("1m ann cover ops cid 1m 30m; 1m ann undo", "0m ann");
+    // The override below it counts again.
+    check_on_call(
+        "1m bob cover ops bob 10m 20m; 2m ann cover ops cid 5m 30m; 3m ann undo",
+        "0m ann, 10m bob, 20m ann",
+    );
+    // Later overrides by others stay.
+    check_on_call(
+        "1m ann cover ops cid 5m 30m; 2m bob cover ops bob 10m 20m; 3m ann undo",
+        "0m ann, 10m bob, 20m ann",
+    );
+}
+
+#[test]
+fn one_that_was_deleted_is_there_again_from_now_on() {
+    let made = "1m bob cover ops cid 5m 30m";
+    check_on_call(&format!("{made}; 2m ann uncover ops 1"), "0m ann");
+    check_on_call(&format!("{made}; 2m ann uncover ops 1; 3m ann undo"), "0m ann, 5m cid, 30m ann");
+    check_on_call(&format!("{made}; 2m ann uncover ops 1; 9m ann undo"), "0m ann, 9m cid, 30m ann");
+    check_on_call(&format!("{made}; 10m ann uncover ops 1"), "0m ann, 5m cid, 10m ann");
+    check_on_call(
+        &format!("{made}; 10m ann uncover ops 1; 12m ann undo"),
+        "0m ann, 5m cid, 10m ann, 12m cid, 30m ann",
+    );
+    check_on_call(&format!("{made}; 10m ann uncover ops 1; 10m ann undo"), "0m ann, 5m cid, 30m ann");
+    // Of two overrides the later one still wins.
+    let two = "1m bob cover ops cid 10m 40m; 2m bob cover ops bob 20m 30m";
+    let both = "0m ann, 10m cid, 20m bob, 30m cid, 40m ann";
+    check_on_call(&format!("{two}; 3m ann uncover ops 1; 4m ann undo"), both);
+    check_on_call(&format!("{two}; 3m ann uncover ops 2; 4m ann undo"), both);
+    check_on_call(
+        &format!("{two}; 15m ann uncover ops 1; 16m ann undo"),
+        "0m ann, 10m cid, 15m ann, 16m cid, 20m bob, 30m cid, 40m ann",
+    );
+    // Overrides of the same instant have an order, too.
+    check_on_call(
+        "1m bob cover ops cid 10m 40m + bob cover ops bob 20m 30m; 3m ann uncover ops 1; 4m ann undo",
+        both,
+    );
+}
+
+#[test]
+fn it_is_refused_where_somebody_acted_since_or_it_is_over() {
+    let refused = |story: &str, says: &str| {
+        let (_, told) = run(&format!("schedule ops ann 10h; {story}"));
+        let last = told.lines().last().unwrap();
+        assert!(last.contains("rejected") && last.contains(says), "{story}: {last}");
+    };
+    let (made, gone) = ("1m ann cover ops cid 5m 30m", "1m bob cover ops cid 5m 30m; 2m ann uncover ops 1");
+    refused(
+        &format!("{made}; 2m bob uncover ops 1; 3m ann undo"),
+        "the override has since been changed or deleted",
+    );
+    refused(
+        &format!("{made}; 7m bob uncover ops 1; 8m ann undo"),
+        "the override has since been changed or deleted",
+    );
+    refused(
+        &format!("{made}; 12m ann undo"),
+        "to create an override at 2026-01-01T00:01:00Z, but actions can only be undone within 10",
+    );
+    refused("1m ann cover ops cid 2m 3m; 3m ann undo", "the override has already ended");
+    refused("1m ann cover ops cid 2m 4m; 2m ann uncover ops 1; 4m ann undo", "would have ended by now");
+    let other = "3m bob cover ops bob 20m 40m; 4m ann undo";
+    refused(&format!("{gone}; {other}"), "another override has since been created for that time");
+    refused(&format!("{gone}; 3m bob undo"), "the override has since been changed or deleted");
+    refused(&format!("{gone}; 3m ann undo; 4m ann undo"), "nothing to undo");
+    // An override for another time does not matter.
+    check_on_call(
+        &format!("{gone}; 3m bob cover ops bob 30m 40m; 4m ann undo"),
+        "0m ann, 5m cid, 30m bob, 40m ann",
+    );
+    let mut world = run(&format!("schedule ops ann 10h; {made}")).0;
+    world.submit(None, Operation::DeleteSchedule { id: world.schedule_id("ops") });
+    let CommandResult::Rejected(rejection) = world.submit(Some("ann"), Operation::Undo) else { panic!() };
+    assert!(rejection.to_string().contains("the schedule was deleted"), "{rejection}");
+}
+
+#[test]
+fn it_is_the_last_own_action_whatever_was_before() {
+    check(
+        "schedule ops ann 10h; 0m trigger db; 1m ann ack 1; 2m ann cover ops cid 5m 30m; 3m ann undo; 4m ann undo",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         1m: #1 acknowledged
+         4m: rejected: nothing to undo: no recent action was found, or it has already been undone",
+    );
+    check(
+        "schedule ops ann 10h; 0m trigger db; 2m ann cover ops cid 5m 30m; 3m ann ack 1; 4m ann undo",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         3m: #1 acknowledged
+         4m: #1 as before, page ann",
+    );
+    // Without a user nothing is remembered, as with incidents.
+    let (world, _) = run("schedule ops ann 10h; override ops cid 5m 30m");
+    assert!(world.state.last_actions.is_empty());
+}
+
+#[test]
+fn acknowledged_work_is_weighed_anew() {
+    check(
+        "schedule ops ann 10h; policy @ops 30m / eve 30m; hand-over; 0m trigger db; 1m ann ack 1; \
+         2m bob cover ops cid 2m 50m; 3m cid ack 1; 4m bob undo; 5m",
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
+         1m: #1 acknowledged
+         2m: shift from ann, shift to cid, #1 triggered again, #1 level 1 cid (cid by override of ops), page cid, handoff to cid
+         3m: #1 acknowledged
+         4m: shift to ann, shift from cid, #1 triggered again, #1 level 1 ann (ann by ops), page ann, handoff to ann",
+    );
+    check(
+        "schedule ops ann 10h; policy @ops 30m / eve 30m; hand-over; override ops cid 0m 50m; 0m trigger db; \
+         1m cid ack 1; 2m bob uncover ops 1; 3m ann ack 1; 4m bob undo; 5m",
+        "0m: #1 opened, #1 level 1 cid (cid by override of ops), page cid, handoff to cid
+         1m: #1 acknowledged
+         2m: shift to ann, shift from cid, #1 triggered again, #1 level 1 ann (ann by ops), page ann, handoff to ann
+         3m: #1 acknowledged
+         4m: shift from ann, shift to cid, #1 triggered again, #1 level 1 cid (cid by override of ops), page cid, handoff to cid",
+    );
+}
+
+#[test]
+fn what_is_remembered_outlives_a_snapshot_and_what_was_undone_is_recorded() {
+    let (mut world, _) = run("schedule ops ann 10h; 1m bob cover ops cid 5m 30m; 10m ann uncover ops 1; 12m");
+    assert_eq!(restore(records(&world.state)), world.state);
+    world.state = restore(records(&world.state));
+    let recorded = world.state.audit_total;
+    let CommandResult::Done(CommandOutput::Undone(undone)) = world.submit(Some("ann"), Operation::Undo)
+    else {
+        panic!()
+    };
+    let (schedule, entry) = undone.cover.clone().unwrap();
+    assert_eq!(
+        (schedule, world.name(entry.user), undone.what.as_str()),
+        (world.schedule_id("ops"), "cid", "delete_override")
+    );
+    let change = world.state.audit.iter().next_back().unwrap();
+    assert_eq!((world.state.audit_total, &*change.kind, change.fields.len()), (recorded + 1, "schedule", 1));
+    assert_eq!(restore(records(&world.state)), world.state);
+}
+
+/// From and until which minute, by whom and for whom; `None` deletes one.
+type Drawn = (u64, Option<(u64, u64, u8)>, u8);
+
+fn steps() -> impl Strategy<Value = Vec<Drawn>> {
+    let made = proptest::option::of((0..60u64, 1..40u64, 0..3u8));
+    proptest::collection::vec((0..3u64, made, any::<u8>()), 0..8)
+}
+
+fn operation(world: &World, (_, made, which): Drawn) -> Option<Operation> {
+    let schedule: ScheduleId = world.schedule_id("ops");
+    let known: &Schedule = &world.state.schedules[&schedule];
+    if let Some((start, length, user)) = made {
+        let start: Timestamp = START.plus(Duration::from_secs(60 * start));
+        let user = world.user(["ann", "bob", "cid"][usize::from(user)]);
+        let end = start.plus(Duration::from_secs(60 * length));
+        return Some(Operation::CreateOverride { schedule, new: NewOverride { user, start, end } });
+    }
+    let all: &[Override] = &known.overrides;
+    let id: OverrideId = all.get(usize::from(which) % all.len().max(1))?.id;
+    Some(Operation::DeleteOverride { schedule, id })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
+
+    #[test]
+    fn what_is_to_come_is_as_if_it_had_not_been_and_what_was_served_stays(
+        steps in steps(),
+        last in (0..3u64, proptest::option::of((0..60u64, 1..40u64, 0..3u8)), any::<u8>()),
+        pause in 0..9u64,
+    ) {
+        let mut world = World::new();
+        let ann = world.user("ann");
+        world.schedule("ops", vec![layer(&[ann], Duration::from_secs(36_000))]);
+        for step in steps {
+            world.now = world.now.plus(Duration::from_secs(60 * step.0));
+            if let Some(ask) = operation(&world, step) {
+                world.submit(Some("bob"), ask);
+            }
+        }
+        let before = world.state.clone();
+        let Some(ask) = operation(&world, last) else { return Ok(()) };
+        let CommandResult::Done(done) = world.submit(Some("ann"), ask) else { return Ok(()) };
+        prop_assert!(matches!(done, CommandOutput::Object(_) | CommandOutput::Changed), "{:?}", done);
+        let acted = world.state.clone();
+        let end = acted.last_actions[&ann].cover.as_ref().unwrap().entry.end;
+        world.now = world.now.plus(Duration::from_secs(60 * pause));
+        let verdict = world.submit(Some("ann"), Operation::Undo);
+        let minute = world.now.since(START).as_secs() / 60;
+        if end <= world.now {
+            prop_assert!(matches!(verdict, CommandResult::Rejected(_)), "{:?}", verdict);
+            return Ok(());
+        }
+        prop_assert!(matches!(verdict, CommandResult::Done(CommandOutput::Undone(_))), "{:?}", verdict);
+        let served = |state: &State| on_call(&world, state, 0, minute);
+        let to_come = |state: &State| on_call(&world, state, minute, 200);
+        prop_assert_eq!(to_come(&world.state), to_come(&before));
+        prop_assert_eq!(served(&world.state), served(&acted));
+        prop_assert_eq!(restore(records(&world.state)), world.state.clone());
+        if pause == 0 {
+            let all = |state: &State| {
+                let mut all = state.schedules[&world.schedule_id("ops")].overrides.clone();
+                all.sort_by_key(|it| (it.created_at, it.id));
+                all
+            };
+            prop_assert_eq!(all(&world.state), all(&before));
+        }
+    }
+}

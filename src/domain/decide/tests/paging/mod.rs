@@ -1,0 +1,8 @@
+//! Tests of the rules for paging and escalation.
+
+mod both_stages;
+mod outage_pages;
+pub(crate) mod page_outcome;
+mod policy_edits;
+mod team_targets;
+mod unreached;

@@ -1,0 +1,81 @@
+//! The notify stage's facts about a page, and commands about its message, in random steps.
+
+use crate::command::{Operation, StatusChange};
+use crate::decide::input::Input;
+use crate::decide::tests::script::change;
+use crate::decide::tests::world::World;
+use crate::id::IncidentNumber;
+use crate::incident::{LevelPage, NotifyOutcome};
+use crate::notification::id::NotificationId;
+use crate::notification::purpose::Purpose;
+use crate::notify;
+
+/// A report that the page's message did not arrive, an answer to it, or a test of the user's contact methods.
+pub(crate) fn about_message(
+    world: &mut World,
+    what: u8,
+    page: Option<&(IncidentNumber, LevelPage)>,
+) -> Vec<Input> {
+    let Some((number, page)) = page else { return Vec::new() };
+    let user = page.user;
+    let Some(method) = world.state.users.get(&user).and_then(|user| user.contact_methods.first()) else {
+        return Vec::new();
+    };
+    let (contact_method, incidents) = (method.id, vec![*number]);
+    let name = world.name(user).to_owned();
+    let ask = match what {
+        0 => Operation::ReportUndelivered {
+            incidents,
+            user,
+            contact_method,
+            receipt: "r".into(),
+            reason: "gone".into(),
+            resend: false,
+        },
+        1 => {
+            let mut change = change(number.get());
+            change.status = Some(StatusChange::Acknowledged);
+            let operations = vec![Operation::UpdateIncidents(vec![change])];
+            Operation::Answer { contact_method, incidents, operations }
+        }
+        _ => Operation::TestContactMethods { user },
+    };
+    vec![world.command(Some(&name), ask)]
+}
+
+pub(crate) fn settle(
+    world: &World,
+    number: IncidentNumber,
+    page: &LevelPage,
+    reached: bool,
+    unknown: bool,
+) -> Vec<Input> {
+    let mut inputs = Vec::new();
+    if let Some(method) = world.state.users.get(&page.user).and_then(|user| user.contact_methods.first()) {
+        let outcome = match (reached, unknown) {
+            (true, _) => NotifyOutcome::Sent { receipt: "r".into() },
+            (false, true) => NotifyOutcome::Unknown { reason: "u".into() },
+            (false, false) => NotifyOutcome::Failed { reason: "f".into() },
+        };
+        inputs.push(Input::Notify(notify::Fact::NotificationEnded {
+            id: NotificationId::new(page.id, 0),
+            number: Some(number),
+            recipient: page.user.into(),
+            channel: method.channel,
+            contact_method: method.id,
+            outcome,
+            at: world.now,
+            informs: false,
+        }));
+    }
+    let at = world.now;
+    inputs.push(Input::Notify(notify::Fact::PageSettled {
+        number: Some(number),
+        page: page.id,
+        reached,
+        unknown,
+        purpose: Purpose::Triggered,
+        at,
+    }));
+    inputs
+}

@@ -1,0 +1,470 @@
+//! Incidents that reach nobody are retried from level 1, at a bounded pace, until someone is reached.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use crate::command::{
+    IncidentChange, NewContactMethod, NotificationRuleFields, Operation, PolicyChange, ServiceChange,
+    StatusChange,
+};
+use crate::decide::input::Input;
+use crate::decide::tests::world::{World, level, sealed};
+use crate::event::EventAction;
+use crate::evolve::snapshot;
+use crate::fact::Fact;
+use crate::format::{FORMAT_7, FORMAT_8};
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incident::unreached::{RETRY_PAUSE_MIN, RetryPace};
+use crate::incident::{EscalateReason, Incident, LogEntryKind, Status};
+use crate::notification::id::NotificationId;
+use crate::notify::decide::decide_within;
+use crate::notify::input::{AttemptOutcome, Input as NotifyInput};
+use crate::service::UrgencyRule;
+use crate::system::budget::Budget;
+use crate::user::{Channel, Occasion, Urgency};
+use crate::{decide, notify};
+
+/// Both stages, with one provider for every channel. Ann is level 1 and Bob is level 2.
+struct Installation {
+    world: World,
+    notify: notify::state::State,
+    outcome: AttemptOutcome,
+    /// The user of each accepted message.
+    delivered: Vec<String>,
+    unreported: Vec<Accepted>,
+}
+
+/// A message that the provider has accepted.
+struct Accepted {
+    incidents: Vec<IncidentNumber>,
+    user: UserId,
+    contact_method: ContactMethodId,
+    receipt: Arc<str>,
+}
+
+fn unavailable() -> AttemptOutcome {
+    AttemptOutcome::Retry { after: Some(Duration::from_secs(30)), reason: "HTTP 503".into() }
+}
+
+fn change(number: u64) -> IncidentChange {
+    IncidentChange::of(IncidentNumber::new(number))
+}
+
+impl Installation {
+    fn with_outage(outcome: AttemptOutcome) -> Self {
+        Self::of(World::new(), outcome)
+    }
+
+    /// Ann, Bob and the last resort have only SMS, and the provider accepts every message.
+    fn with_sms() -> Self {
+        let mut world = World::new();
+        for (name, number) in [("ann", "5550100"), ("bob", "5550101"), ("eve", "5550102")] {
+            let user = world.user(name);
+            world.drop_contacts(name);
+            let method = Box::new(NewContactMethod {
+                channel: Channel::Sms,
+                label: "phone".into(),
+                address: sealed(number),
+                country_code: Some(1),
+                send_short_email: false,
+                secret: None,
+            });
+            let contact_method = world.create(Operation::CreateContactMethod { user, method }).into();
+            let rule = NotificationRuleFields {
+                urgency: Urgency::High,
+                delay: Duration::ZERO,
+                contact_method,
+                on: Occasion::Page,
+            };
+            world.create(Operation::CreateNotificationRule { user, rule });
+        }
+        Self::of(world, AttemptOutcome::sent("first"))
+    }
+
+    fn of(world: World, outcome: AttemptOutcome) -> Self {
+        let facts = world.log.iter().map(|(_, fact)| fact.clone()).collect();
+        let mut installation = Self {
+            world,
+            notify: Default::default(),
+            outcome,
+            delivered: Vec::new(),
+            unreported: Vec::new(),
+        };
+        installation.settle(facts);
+        installation
+    }
+
+    fn recover(&mut self) {
+        self.outcome = AttemptOutcome::sent("accepted");
+    }
+
+    fn trigger(&mut self, keys: std::ops::Range<u32>) {
+        let events: Vec<_> = keys
+            .map(|key| self.world.event(EventAction::Trigger, &key.to_string(), 1, Duration::ZERO))
+            .collect();
+        let facts = self.world.decide(&events);
+        self.settle(facts);
+    }
+
+    fn trigger_with(&mut self, field: &str) {
+        let mut event = self.world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
+        crate::decide::tests::script_steps::set_event_fields(&mut event, &[field]);
+        let facts = self.world.decide(&[event]);
+        self.settle(facts);
+    }
+
+    fn submit(&mut self, operation: Operation) {
+        let command = self.world.command(Some("ann"), operation);
+        let facts = self.world.decide(&[command]);
+        self.settle(facts);
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        for _ in 0..seconds {
+            self.world.now = self.world.now.plus(Duration::from_secs(1));
+            let is_due = self.world.state.next_due().is_some_and(|due| due <= self.world.now);
+            let facts = if is_due { self.world.decide(&[]) } else { Vec::new() };
+            self.settle(facts);
+        }
+    }
+
+    /// Decides until neither stage has anything left to do.
+    fn settle(&mut self, mut facts: Vec<Fact>) {
+        let mut inputs = Vec::new();
+        loop {
+            inputs.extend(facts.into_iter().map(NotifyInput::Incidents));
+            let channels = Channel::ALL.iter().map(|channel| (*channel, 16)).collect();
+            inputs.push(NotifyInput::Capacity { process: Uuid::nil(), channels, leaves: Arc::default() });
+            let decision = decide_within(&self.notify, &inputs, self.world.now, Budget::FULL);
+            self.notify = decision.state;
+            if decision.facts.is_empty() {
+                return;
+            }
+            inputs = decision.facts.iter().filter_map(|fact| self.send(fact)).collect();
+            let outcomes: Vec<_> = decision.facts.into_iter().map(Input::Notify).collect();
+            facts = self.world.decide(&outcomes);
+        }
+    }
+
+    fn send(&mut self, fact: &notify::Fact) -> Option<NotifyInput> {
+        let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { return None };
+        let mut outcome = self.outcome.clone();
+        if let AttemptOutcome::Sent { receipt, .. } = &mut outcome {
+            *receipt = ids[0].to_string().into();
+            let page = |id: &NotificationId| &self.notify.pages[&id.page()];
+            let user = page(&ids[0]).recipient.assume_user();
+            self.delivered.push(self.world.name(user).to_owned());
+            self.unreported.push(Accepted {
+                incidents: ids.iter().filter_map(|id| page(id).number).collect(),
+                user,
+                contact_method: self.notify.notifications[&ids[0]].contact.id,
+                receipt: Arc::clone(receipt),
+            });
+        }
+        Some(NotifyInput::Outcome { ids: ids.clone(), process: *process, outcome, chance: 0 })
+    }
+
+    /// The provider reports the oldest accepted message that has no report yet as undelivered.
+    fn report_undelivered(&mut self) {
+        let Accepted { incidents, user, contact_method, receipt } = self.unreported.remove(0);
+        let reason = "sender not registered".into();
+        let report =
+            Operation::ReportUndelivered { incidents, user, contact_method, receipt, reason, resend: false };
+        let command = self.world.command(None, report);
+        let facts = self.world.decide(&[command]);
+        self.settle(facts);
+    }
+
+    /// For several minutes, accepts every message and then reports it undelivered. Returns the number of unreached
+    /// incidents after each step.
+    fn lose_messages(&mut self) -> Vec<usize> {
+        let mut counts = Vec::new();
+        for step in 0..1_000 {
+            if self.unreported.is_empty() {
+                self.wait(1);
+            } else {
+                self.report_undelivered();
+            }
+            counts.push(self.unreached());
+            // It ends between two retries.
+            if step > 600 && self.first_incident().is_unreached() {
+                break;
+            }
+        }
+        counts
+    }
+
+    fn first_incident(&self) -> &Incident {
+        self.world.state.incidents.values().next().unwrap()
+    }
+
+    fn unreached(&self) -> usize {
+        self.world.state.reached_nobody.len()
+    }
+}
+
+#[test]
+fn after_an_outage_only_level_1_is_paged_and_the_escalation_is_live() {
+    let rejected = AttemptOutcome::Permanent { reason: "HTTP 404".into() };
+    for outcome in [unavailable(), rejected] {
+        let mut pd = Installation::with_outage(outcome);
+        pd.trigger(0..1);
+        for _ in 0..12 {
+            pd.wait(60);
+            assert_eq!(pd.unreached(), 1);
+        }
+        let timeline = &pd.first_incident().timeline;
+        assert!(timeline.len() < 40, "earlier retries are omitted: {timeline:#?}");
+        assert_eq!(snapshot::restore(snapshot::records(&pd.world.state)), pd.world.state);
+
+        pd.recover();
+        pd.wait(30);
+        assert_eq!((pd.delivered.join(" "), pd.unreached()), ("ann".to_owned(), 0));
+        pd.wait(30 * 60);
+        assert_eq!(pd.delivered.join(" "), "ann bob");
+    }
+}
+
+#[test]
+fn an_incident_stays_unreached_while_accepted_pages_are_reported_undelivered() {
+    let mut pd = Installation::with_sms();
+    pd.trigger(0..1);
+    let counts = pd.lose_messages();
+    assert!(pd.delivered.len() > 20, "{:?}", pd.delivered);
+    assert!(counts.is_sorted() && counts[10] == 1, "{counts:?}");
+    assert_eq!(snapshot::restore(snapshot::records(&pd.world.state)), pd.world.state);
+
+    pd.recover();
+    pd.delivered.clear();
+    pd.wait(60);
+    assert_eq!((pd.delivered.join(" "), pd.unreached()), ("ann".to_owned(), 1), "a report may still come");
+    pd.wait(120);
+    assert_eq!((pd.delivered.join(" "), pd.unreached()), ("ann".to_owned(), 0));
+}
+
+#[test]
+fn pages_that_are_accepted_and_then_lost_do_not_reset_the_backoff() {
+    let mut pd = Installation::with_sms();
+    // More incidents than one probe covers, so some are waiting whenever a page is accepted.
+    pd.trigger(0..4);
+    let first_try = pd.world.now;
+    pd.lose_messages();
+    let is_retry = |fact: &Fact| matches!(fact, Fact::LevelEntered { reason: EscalateReason::Retry, .. });
+    let retries = pd.world.log.iter().filter(|(_, fact)| is_retry(fact)).count() as u64;
+    let seconds = pd.world.now.since(first_try).as_secs();
+    assert!(retries > 10 && seconds / (retries / 4) >= 10, "{retries} retries in {seconds} s");
+}
+
+#[test]
+fn an_acknowledged_warning_that_becomes_critical_triggers_again_if_the_reminder_is_lost() {
+    for is_lost in [false, true] {
+        let mut pd = Installation::with_sms();
+        let urgency_rule = Some(UrgencyRule::SeverityBased);
+        let settings = Box::new(ServiceChange { urgency_rule, ..ServiceChange::default() });
+        pd.submit(Operation::UpdateService { id: pd.world.service, change: settings });
+        pd.trigger_with("severity=warning");
+        let status = Some(StatusChange::Acknowledged);
+        pd.submit(Operation::UpdateIncidents(vec![IncidentChange { status, ..change(1) }]));
+        pd.wait(60);
+        pd.delivered.clear();
+        pd.unreported.clear();
+        pd.trigger_with("severity=critical");
+        if is_lost {
+            pd.report_undelivered();
+        }
+        pd.wait(60);
+        let expected = if is_lost { (2, Status::Triggered) } else { (1, Status::Acknowledged) };
+        assert_eq!((pd.delivered.len(), pd.first_incident().status.clone()), expected);
+    }
+}
+
+#[test]
+fn auto_resolve_waits_until_someone_is_reached() {
+    let mut pd = Installation::with_outage(unavailable());
+    let timeout = Some(Some(Duration::from_mins(2)));
+    let change = Box::new(ServiceChange { auto_resolve_timeout: timeout, ..ServiceChange::default() });
+    pd.submit(Operation::UpdateService { id: pd.world.service, change });
+    pd.trigger(0..1);
+    pd.wait(560);
+    assert_eq!(pd.unreached(), 1);
+    pd.recover();
+    pd.wait(110);
+    assert_eq!(pd.delivered, ["ann"]);
+    assert!(pd.first_incident().is_open(), "the responder gets the full timeout");
+    pd.wait(40);
+    assert!(!pd.first_incident().is_open());
+}
+
+#[test]
+fn a_page_to_another_contact_method_ends_the_wait_for_reports() {
+    let mut pd = Installation::with_sms();
+    pd.trigger(0..1);
+    pd.lose_messages();
+    let rules = Some(vec![level(30, &[pd.world.user("cid")])]);
+    let change = Box::new(PolicyChange { rules, ..PolicyChange::default() });
+    pd.recover();
+    pd.delivered.clear();
+    pd.submit(Operation::UpdatePolicy { id: pd.world.policy, change });
+    pd.wait(30);
+    assert_eq!((pd.delivered.join(" "), pd.unreached()), ("cid".to_owned(), 0));
+}
+
+#[test]
+fn the_timeline_has_the_error_behind_a_retry_or_a_failover() {
+    for outcome in [
+        AttemptOutcome::Retry { after: Some(Duration::from_secs(1)), reason: "HTTP 503".into() },
+        AttemptOutcome::Sent { receipt: "second".into(), failover: Some("HTTP 503".into()) },
+    ] {
+        let mut pd = Installation::with_outage(outcome);
+        pd.trigger(0..1);
+        pd.wait(3);
+        let errors = pd.first_incident().timeline.iter().filter_map(|entry| match &entry.what {
+            LogEntryKind::AttemptFailed { reason, .. } => Some(&**reason),
+            _ => None,
+        });
+        assert_eq!(errors.collect::<Vec<_>>(), ["HTTP 503"]);
+    }
+}
+
+#[test]
+fn a_backlog_is_only_probed_during_the_outage_and_bundled_after_it() {
+    let mut pd = Installation::with_outage(unavailable());
+    pd.trigger(0..250);
+    pd.wait(60);
+    let pages_before = pd.world.state.pages_total;
+    pd.wait(100);
+    let pages = pd.world.state.pages_total - pages_before;
+    assert!((1..=50).contains(&pages), "{pages} pages for {} incidents", pd.unreached());
+
+    pd.recover();
+    pd.wait(90);
+    assert_eq!(pd.unreached(), 0);
+    assert!(pd.delivered.len() <= 4 && pd.delivered.iter().all(|user| user == "ann"), "{:?}", pd.delivered);
+}
+
+#[test]
+fn a_backlog_that_exceeds_the_budget_does_not_wait_for_probes() {
+    let mut pd = Installation::with_outage(unavailable());
+    pd.trigger(0..40);
+    pd.wait(100);
+    let World { mut state, mut now, policy, .. } = pd.world;
+    now = now.plus(RETRY_PAUSE_MIN);
+    state.retry_paces.insert(policy, RetryPace { not_before: now, probes: 0, reached_at: now });
+    assert!(state.unreached.of_policy(policy).count() > 30);
+    for _ in 0..20 {
+        state = decide::decide_within(&state, &[], now, Budget { facts: 16, ..Budget::FULL }).state;
+        now = now.plus(Duration::from_secs(1));
+    }
+    assert_eq!(state.unreached.of_policy(policy).count(), 0);
+}
+
+#[test]
+fn a_repeat_of_the_alert_retries_without_waiting_for_the_backoff() {
+    let mut pd = Installation::with_outage(unavailable());
+    pd.trigger(0..1);
+    pd.wait(100);
+    let attempts = |pd: &Installation| pd.world.state.pages_total;
+    let before = attempts(&pd);
+    while attempts(&pd) == before {
+        pd.wait(1);
+    }
+    pd.wait(6);
+    pd.recover();
+    pd.trigger(0..1);
+    assert_eq!(pd.delivered, ["ann"]);
+}
+
+#[test]
+fn a_page_from_before_the_urgency_was_raised_does_not_count() {
+    let mut pd = Installation::with_outage(unavailable());
+    pd.recover();
+    pd.trigger(0..1);
+    pd.submit(Operation::UpdateIncidents(vec![IncidentChange { urgency: Some(Urgency::Low), ..change(1) }]));
+    pd.wait(60);
+    pd.outcome = AttemptOutcome::Permanent { reason: "HTTP 404".into() };
+    pd.submit(Operation::UpdateIncidents(vec![IncidentChange { urgency: Some(Urgency::High), ..change(1) }]));
+    pd.wait(60);
+    assert_eq!(pd.unreached(), 1);
+    pd.recover();
+    pd.wait(30);
+    assert_eq!(pd.delivered, ["ann", "ann"]);
+}
+
+#[test]
+fn merging_an_unreached_incident_into_a_silent_one_pages() {
+    let (target, source) = (IncidentNumber::new(1), IncidentNumber::new(2));
+    for is_snoozed in [false, true] {
+        let mut pd = Installation::with_outage(unavailable());
+        pd.recover();
+        pd.trigger(0..1);
+        pd.wait(2 * 3_600);
+        if is_snoozed {
+            let duration = Duration::from_secs(3_600);
+            pd.submit(Operation::Snooze { incidents: vec![target], duration, if_open: true });
+        }
+        pd.outcome = unavailable();
+        pd.trigger(1..2);
+        assert_eq!(pd.unreached(), 1);
+        pd.recover();
+        pd.delivered.clear();
+        pd.submit(Operation::Merge { into: target, sources: vec![source] });
+        assert_eq!(pd.delivered.len(), 1, "snoozed: {is_snoozed}");
+    }
+}
+
+#[test]
+fn retries_continue_after_the_clock_is_set_back() {
+    let mut pd = Installation::with_outage(unavailable());
+    pd.trigger(0..1);
+    pd.wait(100);
+    pd.world.now = pd.world.now.minus(Duration::from_secs(3_600));
+    pd.recover();
+    let facts = pd.world.decide(&[]);
+    pd.settle(facts);
+    pd.wait(30);
+    assert_eq!(pd.delivered, ["ann"]);
+}
+
+#[test]
+fn incidents_from_before_the_upgrade_are_retried_after_it() {
+    let mut pd = Installation::with_outage(AttemptOutcome::Permanent { reason: "HTTP 404".into() });
+    pd.world.state.format = FORMAT_7;
+    pd.notify.format = FORMAT_7;
+    pd.trigger(0..1);
+    pd.recover();
+    pd.wait(60);
+    assert_eq!((pd.delivered.len(), pd.unreached()), (0, 1));
+
+    pd.submit(Operation::EnableFormat { format: FORMAT_8 });
+    assert_eq!(pd.delivered, ["ann"]);
+}
+
+#[test]
+fn expired_claims_and_a_restore_are_handled_in_bounded_steps() {
+    let small = Budget { facts: 32, ..Budget::FULL };
+    let mut world = World::new();
+    let events: Vec<_> =
+        (0..400).map(|key| world.event(EventAction::Trigger, &key.to_string(), 1, Duration::ZERO)).collect();
+    let pages: Vec<_> = world.decide(&events).into_iter().map(NotifyInput::Incidents).collect();
+    let planned = decide_within(&Default::default(), &pages, world.now, Budget::FULL).state;
+    let channels = vec![(Channel::Email, 16)];
+    let capacity = [NotifyInput::Capacity { process: Uuid::nil(), channels, leaves: Arc::default() }];
+    // The first page goes alone, and the others after its bundling window.
+    let first = decide_within(&planned, &capacity, world.now, Budget::FULL).state;
+    world.now = world.now.plus(Duration::from_secs(30));
+    let claimed = decide_within(&first, &capacity, world.now, Budget::FULL).state;
+    assert_eq!(claimed.claims.len(), 400);
+
+    let restored = vec![NotifyInput::Incidents(Fact::EpochStarted { epoch: 1, at: world.now })];
+    for (mut inputs, now) in [(Vec::new(), world.now.plus(Duration::from_secs(75))), (restored, world.now)] {
+        let mut state = claimed.clone();
+        while !inputs.is_empty() || state.next_due().is_some_and(|due| due <= now) {
+            let decision = decide_within(&state, &std::mem::take(&mut inputs), now, small);
+            assert!((1..150).contains(&decision.facts.len()), "{} facts", decision.facts.len());
+            state = decision.state;
+        }
+        assert_eq!(state.counts.unknown, 400);
+    }
+}

@@ -1,0 +1,254 @@
+//! Scenario steps for event rules, grouping, maintenance windows and heartbeats.
+//!
+//! Set-up steps: `service db cid` (a service that pages cid), `rule NAME if CONDITION then ACTION, ACTION` and `global
+//! …` (without `if`: always), `group time 5m`, `group all source,component 10m`, `auto-pause 5m`, `severity-based`,
+//! `window 10m 30m if CONDITION`, `end-window` and `window-for db` (the last one), `heartbeat job 60s 10s` (period and
+//! grace). Events take `source=db-1` and the like; other names are custom details. Then `ping job`, `ping job start`,
+//! `ping job exit=3`; `restart`; `outage 5m`; `rejected job`; `2h asleep`. Checks of heartbeats are spread: the one of `job` with a grace of 5
+//! minutes is 25 s later, which follows from its id.
+
+use std::time::Duration;
+
+use super::script::duration;
+use super::world::{START, World, level};
+use crate::access::actor::Actor;
+use crate::command::{Command, CommandResult, Operation, PolicyChange, ServiceChange};
+use crate::decide::input::Input;
+use crate::event::expression::{Condition, Template};
+use crate::event::routing_key::RoutingKey;
+use crate::event::rule::{Actions, Field, Rule, RuleScope};
+use crate::event::{EventAddress, RawBody, Severity};
+use crate::id::{PolicyId, ServiceId};
+use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
+use crate::service::maintenance::WindowChange;
+use crate::service::{Grouping, UrgencyRule};
+use crate::span::Span;
+use crate::system::activity::{Activity, AwayCause, Lapse, LapseKind};
+
+pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
+    let words: Vec<&str> = rest.split_whitespace().collect();
+    let of = |change: ServiceChange| Operation::UpdateService { id: world.service, change: Box::new(change) };
+    let ask = match what {
+        "service" => return service(world, words[0], words[1]),
+        "rule" => add_rule(world, RuleScope::Service(world.service), rest),
+        "global" => add_rule(world, RuleScope::Global, rest),
+        "group" => of(ServiceChange { grouping: Some(Some(grouping(&words))), ..ServiceChange::default() }),
+        "auto-pause" => of(ServiceChange { auto_pause: Some(duration(rest)), ..ServiceChange::default() }),
+        "severity-based" => {
+            of(ServiceChange { urgency_rule: Some(UrgencyRule::SeverityBased), ..ServiceChange::default() })
+        }
+        "window" => Operation::CreateWindow(Box::new(window(world, rest))),
+        "end-window" => Operation::EndWindow { id: *world.state.windows.keys().next_back().unwrap() },
+        "window-for" => {
+            let services = Some(vec![service_id(world, rest)]);
+            let change = Box::new(WindowChange { services, ..WindowChange::default() });
+            Operation::UpdateWindow { id: *world.state.windows.keys().next_back().unwrap(), change }
+        }
+        "heartbeat" => Operation::CreateHeartbeat(Box::new(NewHeartbeat {
+            key: key_of(words[0]),
+            service: world.service,
+            fields: HeartbeatChange {
+                cron: None,
+                name: Some(words[0].into()),
+                period: duration(words[1]),
+                grace: duration(words[2]),
+                max_runtime: Some(words.get(3).and_then(|word| duration(word))),
+                paused: None,
+            },
+        })),
+        other => panic!("unknown step {other}"),
+    };
+    let verdict = world.submit(None, ask);
+    assert!(matches!(verdict, CommandResult::Done(_)), "{what} {rest}: {verdict:?}");
+}
+
+fn service(world: &mut World, name: &str, user: &str) {
+    let rules = vec![level(30, &[world.user(user)])];
+    let policy = PolicyChange { name: Some(name.into()), rules: Some(rules), ..PolicyChange::default() };
+    let policy = PolicyId::from(world.create(Operation::CreatePolicy(Box::new(policy))));
+    let change = ServiceChange {
+        name: Some(name.into()),
+        escalation_policy: Some(policy),
+        ..ServiceChange::default()
+    };
+    let id = ServiceId::from(world.create(Operation::CreateService(Box::new(change))));
+    world.services.push((name.to_owned(), id));
+}
+
+pub(super) fn service_id(world: &World, name: &str) -> ServiceId {
+    world.services.iter().find(|(known, _)| known == name).unwrap_or_else(|| panic!("no service {name}")).1
+}
+
+fn add_rule(world: &World, scope: RuleScope, text: &str) -> Operation {
+    let mut rules = world.state.rules.get(&scope).map(|rules| rules.to_vec()).unwrap_or_default();
+    rules.push(rule(world, text));
+    Operation::SetRules { scope, rules }
+}
+
+/// `NAME if CONDITION then ACTION, ACTION`
+pub(super) fn rule(world: &World, text: &str) -> Rule {
+    let (head, actions) = text.split_once(" then ").unwrap();
+    let (name, condition) = match head.split_once(" if ") {
+        Some((name, condition)) => (name, Some(Condition::new(condition))),
+        None => (head, None),
+    };
+    let mut rule = Rule {
+        shadow: false,
+        name: name.into(),
+        condition,
+        disabled: false,
+        stop: false,
+        actions: Actions::default(),
+    };
+    for action in actions.split(", ") {
+        let (word, rest) = action.split_once(' ').unwrap_or((action, ""));
+        let actions = &mut rule.actions;
+        match word {
+            "drop" => actions.drop = true,
+            "suppress" => actions.suppress = true,
+            "stop" => rule.stop = true,
+            "pause" => actions.pause = duration(rest),
+            "route" => actions.route = Some(service_id(world, rest)),
+            "note" => actions.note = Some(Template::new(rest)),
+            "severity" => actions.severity = Some(severity(rest)),
+            "set" => {
+                let (name, template) = rest.split_once('=').unwrap();
+                let field = Field::ALL.into_iter().find(|field| field.as_str() == name).unwrap();
+                actions.set.insert(field, Template::new(template));
+            }
+            other => panic!("unknown action {other}"),
+        }
+    }
+    rule
+}
+
+fn severity(text: &str) -> Severity {
+    serde_json::from_value(text.into()).unwrap()
+}
+
+fn grouping(words: &[&str]) -> Grouping {
+    match words[0] {
+        "time" => Grouping::Time(words.get(1).and_then(|word| duration(word))),
+        kind => Grouping::Fields {
+            fields: words[1].split(',').map(Into::into).collect(),
+            all: kind == "all",
+            within: duration(words[2]).unwrap(),
+        },
+    }
+}
+
+fn window(world: &World, text: &str) -> WindowChange {
+    let (times, condition) = match text.split_once(" if ") {
+        Some((times, condition)) => (times, Some(Condition::new(condition))),
+        None => (text, None),
+    };
+    let mut times = times.split_whitespace().map(|word| START.plus(duration(word).unwrap()));
+    WindowChange {
+        services: Some(vec![world.service]),
+        condition: Some(condition),
+        start: times.next(),
+        end: times.next(),
+        ..WindowChange::default()
+    }
+}
+
+pub(super) fn key_of(name: &str) -> RoutingKey {
+    let mut random = [9; 16];
+    for (to, from) in random.iter_mut().zip(name.bytes()) {
+        *to = from;
+    }
+    RoutingKey::from_random(random)
+}
+
+pub(super) fn ping(world: &mut World, words: &[&str]) -> Input {
+    let option = |name: &str| words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
+    let kind = match words.get(1) {
+        Some(&"start") => PingKind::Start,
+        Some(&"fail") => PingKind::Fail,
+        _ => option("exit").map_or(PingKind::Success, |status| PingKind::Exit(status.parse().unwrap())),
+    };
+    let late = option("late").map_or(Duration::ZERO, |late| duration(late).unwrap());
+    let address = EventAddress { door: world.id(), seq: 0, index: 0 };
+    Input::Ping(Ping { address, at: world.now.minus(late), key: key_of(words[0]), kind, detail: None })
+}
+
+/// A provider reports that the message of a page did not arrive, which it had accepted.
+pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
+    let found = world.state.incidents.values().find_map(|incident| {
+        let page = incident.escalation.pages.iter().find(|known| known.id.n() == page)?;
+        Some((incident.number, page.user))
+    });
+    // An acknowledged incident keeps its pages; a resolved one does not.
+    let (number, user) = found.unwrap_or_else(|| panic!("no page {page}"));
+    let contact_method = world.state.users[&user].contact_methods[0].id;
+    let (incidents, receipt, reason) = (vec![number], "ok".into(), "no such number".into());
+    let ask =
+        Operation::ReportUndelivered { incidents, user, contact_method, receipt, reason, resend: false };
+    world.command(None, ask)
+}
+
+pub(super) fn restart(world: &mut World) -> Input {
+    Input::DoorRegistered { door: world.id(), process: world.id(), at: world.now, is_replay: false }
+}
+
+/// A server reports an outage of this length that has just ended, or that it has just rejected a heartbeat's ping.
+pub(super) fn activity(world: &mut World, words: &[&str]) -> Input {
+    let now = world.now;
+    let mut activity = Activity { at: now, ..Activity::default() };
+    match duration(words[1]) {
+        Some(length) => {
+            let span = Span { start: now.minus(length), end: now };
+            activity.lapses.push(Lapse { span, node: "a".into(), kind: LapseKind::Away(AwayCause::Stopped) });
+        }
+        None => activity.rejected_pings.push((world.state.heartbeat_keys[&key_of(words[1])], now)),
+    }
+    let operation = Operation::RecordActivity(Box::new(activity));
+    let command =
+        Command { id: world.id(), actor: Actor::SERVER, accepted_at: now, idempotency_key: None, operation };
+    Input::Command(Box::new(command))
+}
+
+/// Sets fields of an event, and its body.
+pub(super) fn set_event_fields(input: &mut Input, words: &[&str]) {
+    let Input::Event(event) = input else { return };
+    let mut payload = serde_json::Map::new();
+    let mut details = serde_json::Map::new();
+    if let Some(digest) = &event.digest {
+        payload.insert("summary".into(), digest.summary.as_ref().into());
+        payload.insert("source".into(), digest.source.as_ref().into());
+        payload.insert("severity".into(), digest.severity.as_str().into());
+    }
+    for (name, value) in words.iter().filter_map(|word| word.split_once('=')) {
+        match name {
+            "door" | "late" => {}
+            "source" | "severity" | "component" | "group" | "class" | "summary" => {
+                payload.insert(name.into(), value.into());
+            }
+            other => {
+                details.insert(other.into(), value.into());
+            }
+        }
+    }
+    if let (Some(digest), Some(value)) = (&mut event.digest, payload.get("severity")) {
+        digest.severity = severity(value.as_str().unwrap());
+    }
+    if !details.is_empty() {
+        payload.insert("custom_details".into(), details.into());
+    }
+    let action = serde_json::to_value(event.action).unwrap();
+    let body = serde_json::json!({
+        "event_action": action, "dedup_key": event.dedup_key.as_str(), "payload": payload,
+    });
+    event.body = RawBody(serde_json::to_vec(&body).unwrap().into());
+}
+
+#[track_caller]
+pub(super) fn assert_rejected(world: &mut World, ask: Operation, expected: &str) {
+    match world.submit(None, ask) {
+        CommandResult::Rejected(rejection) => {
+            let text = rejection.to_string();
+            assert!(text.contains(expected), "{text}");
+        }
+        other => panic!("{other:?}"),
+    }
+}

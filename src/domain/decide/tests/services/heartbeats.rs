@@ -1,0 +1,139 @@
+//! Tests of heartbeats.
+
+use std::time::Duration;
+
+use crate::command::{CommandResult, Operation, Rejection};
+use crate::decide::tests::script::{check, run};
+use crate::decide::tests::script_steps::{assert_rejected, key_of};
+use crate::evolve::snapshot;
+use crate::id::HeartbeatId;
+use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat};
+
+#[test]
+fn a_missed_heartbeat_opens_an_incident_until_it_is_back() {
+    // Nothing is expected before the first ping.
+    check("heartbeat job 60s 10s; 2h", "");
+    check(
+        "heartbeat job 10m 5m; 0m ping job; 10m ping job; 30m; 31m ping job",
+        "1525s: heartbeat missed, #1 opened, #1 level 1 ann, page ann
+         31m: #1 resolved (HeartbeatReturned)",
+    );
+    check(
+        "heartbeat job 10m 5m; 0m ping job; 1m ping job exit=3; 2m ping job exit=4; 3m ping job exit=0",
+        "1m: #1 opened, #1 level 1 ann, page ann
+         3m: #1 resolved (HeartbeatReturned)",
+    );
+    check(
+        "heartbeat job 1h 5m 2m; 0m ping job start; 1m ping job; 30m ping job start; 35m; 36m ping job",
+        "32m: heartbeat missed, #1 opened, #1 level 1 ann, page ann
+         36m: #1 resolved (HeartbeatReturned)",
+    );
+    check(
+        "heartbeat job 10m 5m; window 20m 40m; 0m ping job; 50m",
+        "925s: heartbeat missed, #1 opened, #1 level 1 ann, page ann
+         2725s: #1 level 2 bob, page bob",
+    );
+    check(
+        "heartbeat job 10m 5m; window 10m 40m; 0m ping job; 41m",
+        "925s: heartbeat missed, #1 opened, #1 in maintenance until 40m
+         40m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
+    );
+}
+
+#[test]
+fn a_stall_extends_the_deadlines_that_it_overlaps() {
+    // `pd` was asleep from minute 1 to minute 60, so missing pings mean nothing.
+    check(
+        "heartbeat job 10m 5m; heartbeat other 20m 5m; 0m ping job + ping other; 60m asleep; 61m ping job; 80m; 90m",
+        "60m: outage noticed, heartbeat waited for until 4525s, heartbeat waited for until 5127s
+         4585s: heartbeat missed, #1 opened, #1 level 1 ann, page ann
+         5127s: heartbeat missed, #2 opened, #2 level 1 ann, page ann",
+    );
+}
+
+#[test]
+fn a_deadline_is_extended_only_if_the_ping_may_have_been_lost() {
+    let missed_at = |time: &str| format!("{time}: heartbeat missed, #1 opened, #1 level 1 ann, page ann");
+    // The ping is expected at 60m, and the deadline is at 3925s.
+    for (steps, expected) in [
+        // Another server starts while the first keeps running.
+        ("60m restart; 70m", missed_at("3925s")),
+        ("3920s restart; 70m", missed_at("3935s")),
+        // A server in a crash loop delays the check by 45 seconds at most.
+        (
+            "3920s restart; 3934s restart; 3948s restart; 3962s restart; 3976s restart; 3990s restart; 70m",
+            missed_at("4000s"),
+        ),
+        // The outage is long before the ping.
+        ("30m restart + outage 10m; 70m", missed_at("3925s")),
+        (
+            "61m restart + outage 2m; 130m",
+            format!("3925s: heartbeat waited for until 7585s\n{}", missed_at("7585s")),
+        ),
+        // The server reports the outage only after the deadline.
+        ("3920s restart; 3930s outage 10m; 70m", "3935s: heartbeat waited for until 7855s".to_owned()),
+        (
+            "3950s asleep; 3955s outage 10m; 70m",
+            "3950s: outage noticed\n3965s: heartbeat waited for until 7880s".to_owned(),
+        ),
+        // A brief restart at every run counts once, and a long outage every time.
+        (
+            "61m outage 5s; 121m outage 5s; 130m",
+            format!("3925s: heartbeat waited for until 7585s\n{}", missed_at("7585s")),
+        ),
+        (
+            "61m outage 5s; 123m outage 6m; 130m",
+            "3925s: heartbeat waited for until 7585s\n7585s: heartbeat waited for until 11305s".to_owned(),
+        ),
+        ("60m rejected job; 130m", format!("60m: heartbeat waited for until 7525s\n{}", missed_at("7525s"))),
+    ] {
+        check(&format!("heartbeat job 1h 5m; 0m ping job; {steps}"), &expected);
+    }
+}
+
+#[test]
+fn a_delayed_ping_counts_from_its_own_time() {
+    // A ping from a spool counts from when it was created, and is ignored after a later one.
+    check(
+        "heartbeat job 10m 5m; 0m ping job; 10m ping job; 20m ping job late=15m; 26m",
+        "1525s: heartbeat missed, #1 opened, #1 level 1 ann, page ann",
+    );
+    check(
+        "heartbeat job 10m 5m; 0m ping job; 16m; 20m ping job late=19m",
+        "925s: heartbeat missed, #1 opened, #1 level 1 ann, page ann
+         20m: heartbeat missed",
+    );
+}
+
+#[test]
+fn heartbeats_are_changed_and_removed() {
+    let (mut world, _) = run("heartbeat job 10m 5m; 0m ping job; 16m");
+    let id: HeartbeatId = *world.state.heartbeats.keys().next().unwrap();
+    assert_eq!(world.state.open_keys.len(), 1);
+    let pause = |paused| Box::new(HeartbeatChange { paused: Some(paused), ..HeartbeatChange::default() });
+    world.submit(None, Operation::UpdateHeartbeat { id, change: pause(true) });
+    assert!(world.state.open_keys.is_empty() && world.state.heartbeat_timers.is_empty());
+    world.submit(None, Operation::UpdateHeartbeat { id, change: pause(false) });
+    assert_eq!(world.state.heartbeat_timers.len(), 1);
+    let verdict = world.submit(None, Operation::DeleteService { id: world.service });
+    assert!(matches!(&verdict, CommandResult::Rejected(Rejection::InUse { .. })), "{verdict:?}");
+    assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state);
+    world.submit(None, Operation::DeleteHeartbeat { id });
+    assert!(world.state.heartbeats.is_empty() && world.state.heartbeat_keys.is_empty());
+    assert!(world.state.heartbeat_timers.is_empty());
+    for (change, expected) in [
+        (HeartbeatChange { name: None, ..HeartbeatChange::default() }, "name cannot be empty"),
+        (HeartbeatChange { name: Some("a".into()), ..HeartbeatChange::default() }, "period cannot be empty"),
+        (
+            HeartbeatChange {
+                name: Some("a".into()),
+                period: Some(Duration::from_secs(1)),
+                ..HeartbeatChange::default()
+            },
+            "period must be between 10 and 31622400 seconds (got 1)",
+        ),
+    ] {
+        let new = NewHeartbeat { key: key_of("x"), service: world.service, fields: change };
+        assert_rejected(&mut world, Operation::CreateHeartbeat(Box::new(new)), expected);
+    }
+}

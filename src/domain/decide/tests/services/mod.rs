@@ -1,0 +1,4 @@
+//! Tests of the rules for heartbeats and maintenance windows.
+
+mod heartbeats;
+mod windows;

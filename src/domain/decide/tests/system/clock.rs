@@ -1,0 +1,142 @@
+//! Timers after the clock is set back.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+
+use crate::decide::input::Input;
+use crate::decide::tests::script::run;
+use crate::decide::tests::world::World;
+use crate::decide::{decide_within, has_timers_to_correct};
+use crate::evolve::snapshot;
+use crate::system::budget::Budget;
+use crate::system::clock_step::ClockStep;
+
+/// Sets the clock back, and returns the input of a process that has measured it.
+fn set_back(world: &mut World, minutes: u64) -> Input {
+    let back_by = Duration::from_mins(minutes);
+    world.now = world.now.minus(back_by);
+    Input::ClockSetBack(ClockStep { back_by, correct_until: Timestamp::EPOCH })
+}
+
+/// In minutes, the earliest first.
+fn remaining(world: &World) -> Vec<u64> {
+    world.state.timers.iter().map(|(at, ..)| at.since(world.now).as_secs() / 60).collect()
+}
+
+#[test]
+fn timers_keep_their_remaining_time_after_a_measured_step() {
+    for (story, back_by) in [
+        ("4h trigger db; 260m", 180),
+        ("4h trigger db; 260m", 5),
+        ("4h trigger db; 250m trigger web; 260m", 15),
+        ("ack-timeout 10m; 4h trigger db; 241m ann ack 1; 245m", 1),
+        ("4h trigger db; 241m ann snooze 1 2h; 5h", 180),
+    ] {
+        let mut world = run(story).0;
+        let expected = remaining(&world);
+        let step = set_back(&mut world, back_by);
+        world.decide(&[step]);
+        assert_eq!(remaining(&world), expected, "{story}");
+        assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
+    }
+}
+
+#[test]
+fn a_snooze_from_before_the_clock_went_ahead_keeps_its_end() {
+    let mut world = run("0m trigger db; 1m ann snooze 1 8h; 4h trigger db; 4h trigger web; 250m").0;
+    let back_by = Duration::from_hours(3);
+    world.now = world.now.minus(back_by);
+    let correct_until = world.now.minus(Duration::from_mins(10));
+    world.decide(&[Input::ClockSetBack(ClockStep { back_by, correct_until })]);
+    assert_eq!(remaining(&world), [20, 411]);
+}
+
+#[test]
+fn a_correction_resumes_and_moves_each_timer_once() {
+    let mut world = run("4h trigger a; 241m trigger b; 242m trigger c; 243m trigger d; 250m").0;
+    let mut batch = vec![set_back(&mut world, 5)];
+    let budget = Budget { facts: 1, ..Budget::FULL };
+    for _ in 0..4 {
+        assert!(!batch.is_empty() || has_timers_to_correct(&world.state, world.now));
+        let state = decide_within(&world.state, &std::mem::take(&mut batch), world.now, budget).state;
+        world.state = snapshot::restore(snapshot::records(&state));
+    }
+    assert_eq!(remaining(&world), [20, 21, 22, 23]);
+    assert!(!has_timers_to_correct(&world.state, world.now));
+}
+
+#[test]
+fn without_a_measurement_the_latest_change_gives_the_step() {
+    for (story, back_by, due_in) in [
+        ("5h trigger db", 180, 30),
+        ("5h trigger db", 10, 30),
+        ("ack-timeout 10m; 4h trigger db; 241m ann ack 1", 180, 10),
+        ("4h trigger db; 241m ann snooze 1 2h", 180, 120),
+        // A later change, also of another incident, shows how much of a timer had run.
+        ("4h trigger db; 260m trigger db", 180, 10),
+        ("4h trigger db; 265m trigger web", 180, 5),
+        ("4h trigger db; 241m ann snooze 1 2h; 331m trigger db", 180, 30),
+        // This snooze was set before the clock went wrong, and its end stays as it is.
+        ("0m trigger db; 1m ann snooze 1 8h; 4h trigger db", 180, 421),
+    ] {
+        let mut world = run(story).0;
+        set_back(&mut world, back_by);
+        assert!(has_timers_to_correct(&world.state, world.now), "{story}");
+        world.decide(&[]);
+        assert_eq!(remaining(&world)[0], due_in, "{story}");
+        assert!(!has_timers_to_correct(&world.state, world.now), "{story}");
+        assert_eq!(snapshot::restore(snapshot::records(&world.state)), world.state, "{story}");
+    }
+}
+
+#[test]
+fn a_heartbeat_keeps_its_deadline_unless_its_ping_may_have_the_right_time() {
+    for (back_by, due_in) in [(180, 45), (10, 55)] {
+        let mut world = run("heartbeat job 1h 5m; 4h ping job; 260m").0;
+        let step = set_back(&mut world, back_by);
+        world.decide(&[step]);
+        let (due_at, _) = world.state.heartbeat_timers.get_min().unwrap();
+        assert_eq!(due_at.since(world.now).as_secs() / 60, due_in, "{back_by} minutes");
+    }
+}
+
+/// Sets the clock three hours ahead, and corrects it after one decision.
+fn jump_ahead_and_back(world: &mut World, is_measured: bool) {
+    let (back_by, correct_until) = (Duration::from_hours(3), world.now);
+    world.now = world.now.plus(back_by);
+    world.decide(&[]);
+    world.now = correct_until;
+    let step = is_measured.then_some(Input::ClockSetBack(ClockStep { back_by, correct_until }));
+    world.decide(step.as_slice());
+}
+
+#[test]
+fn a_dead_job_pages_after_the_clock_has_jumped_ahead_and_back() {
+    for is_measured in [true, false] {
+        let mut world = run("heartbeat job 10m 1m; 0m ping job; 1m").0;
+        jump_ahead_and_back(&mut world, is_measured);
+        world.wait_until(world.now.plus(Duration::from_secs(11 * 60 + 30)));
+        assert_eq!(world.state.incidents.len(), 1, "measured: {is_measured}");
+    }
+}
+
+#[test]
+fn a_jump_ahead_resolves_no_incident() {
+    let mut world = run("auto-resolve 1h; 0m trigger db; 1m").0;
+    jump_ahead_and_back(&mut world, true);
+    let is_open = |world: &World| world.state.incidents.values().all(|incident| incident.is_open());
+    world.wait_until(world.now.plus(Duration::from_mins(59)));
+    assert!(is_open(&world));
+    world.wait_until(world.now.plus(Duration::from_mins(2)));
+    assert!(!is_open(&world));
+}
+
+#[test]
+fn a_second_jump_ahead_gives_heartbeats_more_time_like_the_first() {
+    let mut world = run("heartbeat job 1m 5s; 0m ping job").0;
+    jump_ahead_and_back(&mut world, true);
+    world.now = world.now.plus(Duration::from_mins(10));
+    world.decide(&[]);
+    assert!(world.state.incidents.is_empty());
+}

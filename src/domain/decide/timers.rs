@@ -1,0 +1,70 @@
+//! Processes the timers that are due.
+
+use std::time::Duration;
+
+use super::draft::Draft;
+use super::events;
+use super::incidents::{acknowledgement, handover, urgency};
+use super::paging::{escalation, hold, page, retry};
+use super::services::heartbeat_pings;
+use crate::access::actor::Agent;
+use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::{ResolveReason, Timer};
+
+/// Maximum number of incidents' timers per decision. Their pages are planned later, and are not part of their budget.
+pub const TIMERS_MAX: usize = 256;
+
+/// A timer that fires this late was not running, or the clock has jumped.
+const LATE_AFTER: Duration = Duration::from_secs(60);
+
+pub(super) fn decide(draft: &mut Draft) {
+    // A window that moves to its next occurrence may make the incidents that it held due.
+    super::services::maintenance::process_due_windows(draft);
+    heartbeat_pings::process_due(draft);
+    let now = draft.now;
+    let timers = draft.state.timers.clone();
+    let due = timers.iter().take_while(|(at, ..)| *at <= now).take(TIMERS_MAX);
+    draft.budget.for_each(draft, due, |draft, &(at, number, timer)| {
+        // An earlier timer may have removed others of the same incident.
+        if draft.state.timers.contains(&(at, number, timer)) {
+            fire(draft, number, timer);
+        }
+    });
+}
+
+fn fire(draft: &mut Draft, number: IncidentNumber, timer: Timer) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let by = Agent::Service(incident.service);
+    match timer {
+        Timer::AutoResolve => auto_resolve(draft, number),
+        Timer::ChangeUrgency => urgency::apply_scheduled(draft, number),
+        Timer::Unacknowledge => acknowledgement::time_out(draft, number, by),
+        Timer::HandOver => handover::check(draft, number),
+        Timer::Page => page::send_deferred(draft, number),
+        Timer::Escalate => escalation::time_out(draft, number),
+        Timer::Remind => acknowledgement::remind(draft, number),
+        Timer::Release => hold::end(draft, number),
+        Timer::EndReportWait => retry::end_report_wait(draft, number),
+    }
+}
+
+/// The timeout counts from the retry that reached someone. Otherwise an incident could disappear before anyone has heard of it.
+fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let service = draft.state.services.get(&incident.service);
+    // Without a timeout, the timer dates from when the incident was suppressed, or the setting was removed since.
+    let timeout = service.and_then(|service| service.auto_resolve_timeout).unwrap_or(hold::SUPPRESSED_FOR);
+    // After downtime or a jump of the clock, the escalation has not had its time, and resolving would cancel its pages.
+    let is_late = incident.hold.is_none()
+        && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
+    let starts_over = is_late || incident.has_reached_nobody();
+    let counted_from = if starts_over { Some(draft.now) } else { incident.last_retried_at() };
+    let until = counted_from.map(|from| from.plus(timeout)).filter(|until| *until > draft.now);
+    if let Some(until) = until.filter(|_| draft.state.has_format_8()) {
+        draft.emit(Fact::AutoResolvePostponed { number, until, at: draft.now });
+    } else {
+        let by = Agent::Service(incident.service);
+        events::resolve(draft, number, by, ResolveReason::AutoResolveTimeout);
+    }
+}

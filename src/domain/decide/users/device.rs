@@ -1,0 +1,97 @@
+//! Browsers that get pages by Web Push. Each belongs to a session, and ends when somebody ends that.
+
+use std::time::Duration;
+
+use super::{notification_rule, user};
+use crate::access::token::Token;
+use crate::command::{
+    CommandOutput, ContactMethodChange, NewContactMethod, NotificationRuleFields, Rejection,
+};
+use crate::decide::access::sign_in;
+use crate::decide::check;
+use crate::decide::draft::Draft;
+use crate::decide::paging::page;
+use crate::id::{ContactMethodId, TokenId, UserId};
+use crate::user::{Channel, Occasion, Urgency, User};
+
+pub(crate) fn add(
+    draft: &mut Draft,
+    session: TokenId,
+    new: &NewContactMethod,
+) -> Result<CommandOutput, Rejection> {
+    let token = check::find::<Token>(draft, session)?;
+    let id = token.user.ok_or_else(|| check::invalid("this session has no user"))?;
+    // Pages would either outlive the session, or stop without warning.
+    if token.expires_at.is_some() {
+        return Err(check::invalid(
+            "this session expires with the token that created it, so it cannot receive push notifications: sign in with \
+             a code or SSO",
+        ));
+    }
+    if let Some(rotated) = rotated_method(draft, id, session, new) {
+        let change =
+            ContactMethodChange { address: Some(new.address.clone()), ..ContactMethodChange::default() };
+        user::update_method(draft, id, rotated, &change)?;
+        return Ok(CommandOutput::Object(rotated.object_id()));
+    }
+    remove(draft, id, session)?;
+    // What is left of this browser's earlier subscriptions.
+    for old in
+        check::find::<User>(draft, id)?.contact_methods.iter().filter(|it| it.channel == Channel::WebPush)
+    {
+        if old.address.fingerprint == new.address.fingerprint
+            || (old.label == new.label && old.health.has_failed())
+        {
+            user::delete_method(draft, id, old.id)?;
+        }
+    }
+    let owner = check::find::<User>(draft, id)?;
+    let CommandOutput::Object(made) = user::create_method(draft, id, new)? else {
+        return Ok(CommandOutput::Unchanged);
+    };
+    let mut methods = vec![ContactMethodId::from(made)];
+    // Without a rule, pages went by the first contact method. Push must not take its place.
+    if !owner.notification_rules.iter().any(|rule| (rule.on, rule.urgency) == (Occasion::Page, Urgency::High))
+    {
+        methods.extend(page::first_methods(&owner, Urgency::High));
+    }
+    for contact_method in methods {
+        let rule = NotificationRuleFields {
+            on: Occasion::Page,
+            urgency: Urgency::High,
+            delay: Duration::ZERO,
+            contact_method,
+        };
+        notification_rule::create(draft, id, &rule)?;
+    }
+    let tokens = draft.state.tokens.clone();
+    sign_in::change(draft, id, |known| {
+        known.devices.retain(|session, _| tokens.contains_key(session));
+        known.devices.insert(session, made.into());
+    });
+    Ok(CommandOutput::Object(made))
+}
+
+/// The session's working contact method, if the browser has replaced its subscription. Updating it keeps its rules.
+fn rotated_method(
+    draft: &Draft,
+    user: UserId,
+    session: TokenId,
+    new: &NewContactMethod,
+) -> Option<ContactMethodId> {
+    let id = *draft.state.sign_ins.get(&user)?.devices.get(&session)?;
+    let user = draft.state.users.get(&user)?;
+    let is_in_use = user.notification_rules.iter().any(|rule| rule.contact_method == id);
+    let is_known =
+        user.contact_methods.iter().any(|method| method.address.fingerprint == new.address.fingerprint);
+    (is_in_use && !is_known).then_some(id)
+}
+
+pub(crate) fn remove(draft: &mut Draft, id: UserId, session: TokenId) -> Result<(), Rejection> {
+    let (mut device, owner) = (None, check::find::<User>(draft, id)?);
+    sign_in::change(draft, id, |known| device = known.devices.remove(&session));
+    if let Some(method) = device.filter(|method| owner.contact_method(*method).is_some()) {
+        user::delete_method(draft, id, method)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,340 @@
+//! Conditions and templates over the fields of an event: MiniJinja's expressions, with a fixed set of tests and
+//! filters.
+//!
+//! An expression has no loops, assignments, functions or regular expressions. It has at most 1,000 characters and may
+//! take at most [`FUEL`] steps; all expressions of one event together read at most [`WORK_MAX`] bytes, which is checked
+//! in advance. So it ends soon, needs little memory, and gives the same result everywhere. A field that an event does
+//! not have is undefined: it equals nothing and contains nothing.
+//!
+//! `severity == 'critical' and source is startingwith('db-')`
+//! `custom_details.env|default('prod') == 'prod' and 'timeout' in summary|lower`
+
+mod check;
+mod fields;
+mod language;
+mod pattern;
+pub mod pcl;
+mod work;
+
+use std::fmt;
+use std::sync::Arc;
+
+use minijinja::{Environment, Expression};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use work::Work;
+
+pub use fields::{FIELD_NAMES, Fields};
+pub use language::{FILTERS, TESTS};
+pub use work::WORK_MAX;
+
+/// Maximum length of an expression or a template.
+pub const CHARS_MAX: usize = 1_000;
+/// Maximum number of steps of an evaluation.
+pub const FUEL: u64 = 10_000;
+/// Maximum length of a rendered template; the rest is cut.
+pub(crate) const RENDERED_CHARS_MAX: usize = 4_096;
+
+/// Why an expression is invalid, and where.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{reason} at character {at}: {hint}")]
+pub struct InvalidExpression {
+    pub reason: String,
+    /// The character, from 1.
+    pub at: usize,
+    /// What to do.
+    pub hint: String,
+}
+
+/// A compiled condition. It is serialized and compared as its text.
+#[derive(Clone)]
+pub struct Condition {
+    source: Arc<str>,
+    compiled: Result<Arc<Expression<'static, 'static>>, InvalidExpression>,
+    work: Arc<Work>,
+}
+
+impl Condition {
+    /// Compiles a condition. An invalid one keeps its error, see [`Self::error`], and never holds.
+    pub fn new(source: &str) -> Self {
+        let compiled = check::expression(source).and_then(|()| {
+            let compiled = language::environment().compile_expression_owned(source.to_owned());
+            compiled.map(Arc::new).map_err(|error| check::syntax_error(&error, source, 0))
+        });
+        let mut work = Work::default();
+        work.add(source);
+        Self { source: source.into(), compiled, work: Arc::new(work) }
+    }
+
+    pub fn source(&self) -> &Arc<str> {
+        &self.source
+    }
+
+    /// `None`: it is valid.
+    pub fn error(&self) -> Option<&InvalidExpression> {
+        self.compiled.as_ref().err()
+    }
+
+    /// A probable mistake in a valid condition. It is no error, because earlier releases accepted it.
+    pub fn warning(&self) -> Option<String> {
+        let text = check::unknown_severity(&self.source)?;
+        Some(format!("no alert has the severity '{text}'; use critical, error, warning or info"))
+    }
+
+    /// Whether it holds.
+    ///
+    /// # Errors
+    /// When it cannot be evaluated for these fields, such as text plus a number, or when the event is too large for all
+    /// of its expressions.
+    pub fn holds(&self, fields: &Fields) -> Result<bool, String> {
+        fields.count_work(&self.work)?;
+        let compiled = self.compiled.as_ref().map_err(ToString::to_string)?;
+        let value = compiled.eval(fields.value()).map_err(|error| failure(&error))?;
+        Ok(value.is_true())
+    }
+}
+
+/// A compiled text with `{{ … }}` in it. It is serialized and compared as its text.
+#[derive(Clone)]
+pub struct Template {
+    source: Arc<str>,
+    compiled: Result<Compiled, InvalidExpression>,
+}
+
+#[derive(Clone)]
+enum Compiled {
+    /// Without fields to fill in.
+    Plain,
+    Filled(Arc<Environment<'static>>, Arc<Work>),
+}
+
+/// Name of the only template in an environment.
+const TEMPLATE_NAME: &str = "text";
+
+impl Template {
+    /// Compiles a template. An invalid one keeps its error, see [`Self::error`].
+    pub fn new(source: &str) -> Self {
+        Self { source: source.into(), compiled: compile(source) }
+    }
+
+    pub fn source(&self) -> &Arc<str> {
+        &self.source
+    }
+
+    /// `None`: it is valid.
+    pub fn error(&self) -> Option<&InvalidExpression> {
+        self.compiled.as_ref().err()
+    }
+
+    /// The text with these fields filled in, at most `RENDERED_CHARS_MAX` characters.
+    ///
+    /// # Errors
+    /// When it cannot be evaluated for these fields, or the event is too large for it.
+    pub fn render(&self, fields: &Fields) -> Result<Arc<str>, String> {
+        match &self.compiled {
+            Err(invalid) => Err(invalid.to_string()),
+            Ok(Compiled::Plain) => Ok(self.source.clone()),
+            Ok(Compiled::Filled(environment, work)) => {
+                fields.count_work(work)?;
+                let template = environment.get_template(TEMPLATE_NAME).map_err(|error| failure(&error))?;
+                let text = template.render(fields.value()).map_err(|error| failure(&error))?;
+                Ok(super::ellipsis(&text, RENDERED_CHARS_MAX))
+            }
+        }
+    }
+}
+
+fn compile(source: &str) -> Result<Compiled, InvalidExpression> {
+    check::template(source)?;
+    if !source.contains("{{") {
+        return Ok(Compiled::Plain);
+    }
+    let mut environment = language::environment().clone();
+    environment
+        .add_template_owned(TEMPLATE_NAME, source.to_owned())
+        .map_err(|error| check::syntax_error(&error, source, 0))?;
+    let mut work = Work::default();
+    check::placeholders(source).for_each(|part| work.add(&source[part]));
+    Ok(Compiled::Filled(Arc::new(environment), Arc::new(work)))
+}
+
+fn failure(error: &minijinja::Error) -> String {
+    error.detail().map_or_else(|| error.kind().to_string(), |detail| format!("{}: {detail}", error.kind()))
+}
+
+macro_rules! as_text {
+    ($($name:ident),+) => {$(
+        impl PartialEq for $name {
+            fn eq(&self, other: &Self) -> bool { self.source == other.source }
+        }
+        impl fmt::Debug for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result { self.source.fmt(f) }
+        }
+        impl Serialize for $name {
+            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.serialize_str(&self.source)
+            }
+        }
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                std::borrow::Cow::<'de, str>::deserialize(deserializer).map(|source| Self::new(&source))
+            }
+        }
+    )+};
+}
+as_text!(Condition, Template);
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use super::*;
+
+    fn fields() -> Fields {
+        let body = br#"{"routing_key":"k","event_action":"trigger","dedup_key":"d1","client":"prom",
+            "payload":{"summary":"Disk full on db-1","source":"db-1","severity":"critical","component":"sda",
+            "custom_details":{"env":"prod","load":"7.5","n":3,"tags":["a","b"],"nested":{"x":null}}}}"#;
+        Fields::of_body(body)
+    }
+
+    fn check(condition: &str, expected: bool) {
+        let condition = Condition::new(condition);
+        assert_eq!(condition.error(), None);
+        assert_eq!(condition.holds(&fields()), Ok(expected), "{condition:?}");
+    }
+
+    fn refused(condition: &str, expected: &str) {
+        let condition = Condition::new(condition);
+        let error = condition.error().map(ToString::to_string).unwrap_or_default();
+        assert!(error.starts_with(expected), "{condition:?}: {error}");
+    }
+
+    #[test]
+    fn conditions_hold_or_do_not() {
+        check("true", true);
+        check("severity == 'critical'", true);
+        check("severity in ['warning', 'info']", false);
+        check("severity == 'critical' and source is startingwith('db-')", true);
+        check("source is endingwith '-2'", false);
+        check("'full' in summary", true);
+        check("'disk' in summary|lower", true);
+        check("source is matching('db-?')", true);
+        check("source is matching('web-*')", false);
+        check("not (component == 'sda')", false);
+        check("custom_details.env == 'prod' and custom_details.n >= 3", true);
+        check("custom_details.load|float > 7", true);
+        check("'b' in custom_details.tags", true);
+        check("custom_details.tags|length == 2", true);
+        check("event.client == client and client == 'prom'", true);
+        check("action == 'trigger' and dedup_key == 'd1'", true);
+    }
+
+    #[test]
+    fn what_is_missing_is_undefined() {
+        check("group is defined", false);
+        check("group == 'x'", false);
+        check("'x' in group", false);
+        check("group is startingwith('x')", false);
+        check("custom_details.no.such.thing == 'x'", false);
+        check("custom_details.nested.x is none", true);
+        check("custom_details.team|default('ops') == 'ops'", true);
+    }
+
+    #[test]
+    fn what_cannot_be_evaluated_says_so() {
+        let told = |text: &str| Condition::new(text).holds(&fields()).unwrap_err();
+        assert!(told("summary + 1 > 2").contains("operation"), "{}", told("summary + 1 > 2"));
+        assert!(told("summary|int > 2").starts_with("invalid operation"), "{}", told("summary|int > 2"));
+    }
+
+    #[test]
+    fn a_large_event_is_not_looked_at_without_end() {
+        let log = "a".repeat(500_000);
+        let body = format!("{{\"payload\":{{\"summary\":\"s\",\"custom_details\":{{\"log\":\"{log}\"}}}}}}");
+        let fields = Fields::of_body(body.as_bytes());
+        let growing = Template::new(&format!("{{{{ {} }}}}", vec!["event"; 120].join("~")));
+        assert_eq!(growing.error(), None);
+        let error = growing.render(&fields).unwrap_err();
+        assert!(error.contains("more than 1024 MiB"), "{error}");
+        // The refused work does not count, so the others continue.
+        let plain = Condition::new("'b' in custom_details.log or 'c' in custom_details.log");
+        for _ in 0..900 {
+            assert_eq!(plain.holds(&fields), Ok(false));
+        }
+        let more = (0..900).filter(|_| plain.holds(&fields).is_ok()).count();
+        assert!(more < 200, "{more}");
+        assert_eq!(Condition::new("summary == 's'").holds(&fields), Ok(true), "what costs little goes on");
+        assert_eq!(plain.holds(&Fields::of_body(body.as_bytes())), Ok(false), "the next event has its own");
+    }
+
+    #[test]
+    fn bad_ones_are_refused_with_their_place() {
+        refused("severity == ", "unexpected end of input");
+        refused("severity = 'x'", "unexpected");
+        refused("sevrity == 'critical'", "unknown name `sevrity` at character 1: did you mean `severity`?");
+        refused("source is like('x')", "unknown test `like` at character 11: use one of");
+        refused("source is not like('x')", "unknown test `like` at character 15");
+        refused("summary|upcase == 'x'", "unknown filter `upcase` at character 9: use one of");
+        refused("range(10)", "`range(…)` is not supported at character 1");
+        refused("summary.upper() == 'X'", "`upper(…)` is not supported at character 9");
+        refused("'ab' * 1000000000 == 'x'", "`*` is not supported at character 6");
+        refused("2 ** 100", "`*` is not supported");
+        refused("", "the condition is empty");
+        refused(&"a".repeat(1_001), "expression too long (1001 characters)");
+        refused(&"(".repeat(500), "");
+        assert!(Condition::new(&"(".repeat(500)).error().is_some());
+        assert_eq!(Condition::new("'*' in summary").error(), None);
+        assert_eq!(Condition::new("source == \"a(\\\"b|c(\"").error(), None);
+    }
+
+    #[test]
+    fn a_misspelled_severity_gets_a_warning() {
+        for (source, misspelled) in [
+            ("severity != 'critcal'", Some("critcal")),
+            ("source == 'db' and severity not in ['info', \"Warning\"]", Some("Warning")),
+            ("severity == 'critical' and source == 'db'", None),
+            ("custom_details.severity == 'P1'", None),
+            ("severity|upper == 'INFO'", None),
+            ("severity is startingwith('crit')", None),
+        ] {
+            assert_eq!(check::unknown_severity(source), misspelled, "{source}");
+        }
+    }
+
+    #[test]
+    fn templates_are_filled_in() {
+        let check = |source: &str, expected: &str| {
+            let template = Template::new(source);
+            assert_eq!(template.error(), None);
+            assert_eq!(template.render(&fields()).unwrap().as_ref(), expected, "{source}");
+        };
+        check("plain", "plain");
+        check("{{ source }}/{{ component }}", "db-1/sda");
+        check("{{ custom_details.team|default('ops') }}: {{ summary|upper }}", "ops: DISK FULL ON DB-1");
+        check("{{ group }}", "");
+        check("100 % sure * 2", "100 % sure * 2");
+    }
+
+    #[test]
+    fn bad_templates_are_refused() {
+        let check = |source: &str, expected: &str| {
+            let found = Template::new(source).error().map(ToString::to_string).unwrap_or_default();
+            assert!(found.starts_with(expected), "{source}: {found}");
+        };
+        check("{% for x in y %}{% endfor %}", "`{%` is not supported at character 1");
+        check("a {# x #}", "`{#` is not supported at character 3");
+        check("x {{ souce }}", "unknown name `souce` at character 6");
+        check("x {{ source|nope }}", "unknown filter `nope` at character 13");
+        check("x {{ source * 2 }}", "`*` is not supported at character 13");
+        check("x {{ source ", "unexpected end");
+        check("", "the template is empty");
+    }
+
+    #[test]
+    fn a_condition_is_its_text() {
+        let condition = Condition::new("severity == 'critical'");
+        let text = serde_json::to_string(&condition).unwrap();
+        assert_eq!(text, "\"severity == 'critical'\"");
+        assert_eq!(serde_json::from_str::<Condition>(&text).unwrap(), condition);
+    }
+}

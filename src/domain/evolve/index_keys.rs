@@ -1,0 +1,246 @@
+//! Keeps the indices up to date when an incident changes.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use crate::id::{IncidentNumber, ServiceId, UserId};
+use crate::incident::unreached::UnreachedKey;
+use crate::incident::{Incident, Status, Timer};
+use crate::state::{OpenCount, State};
+
+/// An incident's timers and status, as they are indexed.
+#[derive(Clone, Copy, PartialEq)]
+struct IndexKeys {
+    timers: [(Timer, Option<Timestamp>); 9],
+    updated_at: Timestamp,
+    status: StatusKey,
+    unreached: Option<UnreachedKey>,
+    has_reached_nobody: bool,
+    is_snoozed_group: bool,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum StatusKey {
+    Triggered,
+    Held,
+    Acknowledged,
+    Closed(Timestamp),
+}
+
+impl IndexKeys {
+    fn of(incident: &Incident) -> Self {
+        Self {
+            timers: [
+                (Timer::AutoResolve, incident.auto_resolve_at),
+                (Timer::Unacknowledge, incident.unacknowledge_at),
+                (Timer::Page, incident.escalation.deferred.as_ref().map(|deferred| deferred.since)),
+                (Timer::Escalate, incident.escalation.next_at),
+                (Timer::Remind, incident.remind_at),
+                (Timer::HandOver, incident.hand_over_at),
+                (Timer::ChangeUrgency, incident.urgency_change.map(|change| change.at)),
+                (Timer::Release, incident.hold.as_ref().and_then(|hold| hold.until)),
+                (Timer::EndReportWait, incident.escalation.report_wait.as_ref().map(|wait| wait.until)),
+            ],
+            unreached: incident.unreached_key(),
+            has_reached_nobody: incident.has_reached_nobody(),
+            is_snoozed_group: incident.snoozed && incident.alerts.len() > 1,
+            updated_at: incident.updated_at,
+            status: match incident.status {
+                Status::Triggered if incident.hold.is_some() => StatusKey::Held,
+                Status::Triggered => StatusKey::Triggered,
+                Status::Acknowledged => StatusKey::Acknowledged,
+                Status::Resolved { at, .. } => StatusKey::Closed(at),
+            },
+        }
+    }
+
+    /// Its entry in [`State::timed`].
+    fn timed(&self, number: IncidentNumber) -> Option<(Timestamp, IncidentNumber)> {
+        let waits = self.unreached.is_some() || self.timers.iter().any(|(_, at)| at.is_some());
+        waits.then_some((self.updated_at, number))
+    }
+}
+
+fn waits_for(incident: &Incident) -> impl Iterator<Item = UserId> {
+    let waits = incident.status == Status::Triggered && incident.hold.is_none();
+    incident.assignments.iter().filter(move |_| waits).map(|it| it.user)
+}
+
+/// Inserts an incident and indexes it: timers, counts, resolved incidents, open alerts, open keys and groups.
+pub(crate) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
+    let (number, service) = (incident.number, incident.service);
+    let standing = IndexKeys::of(&incident);
+    if incident.is_open() {
+        for alert in incident.alerts.iter().filter(|alert| alert.is_open()) {
+            state.open_alerts.insert((alert.integration, alert.dedup_key.clone()), number);
+        }
+        if let Some(key) = &incident.incident_key {
+            state.open_keys.insert((service, key.clone()), number);
+        }
+        for key in incident.group.iter().flat_map(|group| &group.keys) {
+            state.groups.insert((service, key.clone()), number);
+        }
+    } else {
+        index_closed(state, &incident);
+    }
+    for (timer, at) in standing.timers {
+        if let Some(at) = at {
+            state.timers.insert((at, number, timer));
+        }
+    }
+    state.timed.extend(standing.timed(number));
+    update_counts(state, number, service, standing.status, true);
+    index_unreached(state, number, &standing);
+    if standing.is_snoozed_group {
+        state.snoozed_groups.insert((service, number));
+    }
+    state.waiting.extend(waits_for(&incident).map(|user| (user, number)));
+    state.incidents.insert(number, incident);
+}
+
+/// Changes an incident and updates its timers and counts; `at` is the time of the change.
+pub(super) fn change(
+    state: &mut State,
+    number: IncidentNumber,
+    at: Timestamp,
+    f: impl FnOnce(&mut Incident),
+) {
+    let Some(incident) = state.incidents.get_mut(&number) else { return };
+    let incident = Arc::make_mut(incident);
+    let before = IndexKeys::of(incident);
+    let waited_for: Vec<_> = waits_for(incident).collect();
+    f(incident);
+    if !waits_for(incident).eq(waited_for.iter().copied()) {
+        for user in waited_for {
+            state.waiting.remove(&(user, number));
+        }
+        state.waiting.extend(waits_for(incident).map(|user| (user, number)));
+    }
+    incident.revision = incident.revision.saturating_add(1);
+    incident.updated_at = incident.updated_at.max(at);
+    let after = IndexKeys::of(incident);
+    let service = incident.service;
+    if before == after {
+        return;
+    }
+    if before.timed(number) != after.timed(number) {
+        if let Some(old) = before.timed(number) {
+            state.timed.remove(&old);
+        }
+        state.timed.extend(after.timed(number));
+    }
+    for ((timer, before), (_, after)) in before.timers.into_iter().zip(after.timers) {
+        if before == after {
+            continue;
+        }
+        if let Some(at) = before {
+            state.timers.remove(&(at, number, timer));
+        }
+        if let Some(at) = after {
+            state.timers.insert((at, number, timer));
+        }
+    }
+    if (before.unreached, before.has_reached_nobody) != (after.unreached, after.has_reached_nobody) {
+        if let Some(key) = before.unreached {
+            state.unreached.remove(key, number);
+        }
+        state.reached_nobody.remove(&number);
+        index_unreached(state, number, &after);
+    }
+    if after.is_snoozed_group {
+        state.snoozed_groups.insert((service, number));
+    } else if before.is_snoozed_group {
+        state.snoozed_groups.remove(&(service, number));
+    }
+    if before.status != after.status {
+        update_counts(state, number, service, before.status, false);
+        update_counts(state, number, service, after.status, true);
+    }
+}
+
+fn index_unreached(state: &mut State, number: IncidentNumber, keys: &IndexKeys) {
+    if let Some(key) = keys.unreached {
+        state.unreached.insert(key, number);
+    }
+    if keys.has_reached_nobody {
+        state.reached_nobody.insert(number);
+    }
+}
+
+/// Removes an archived incident, unless it was reopened or changed since.
+pub(super) fn remove_archived(state: &mut State, number: IncidentNumber, revision: u32) {
+    if let Some(incident) = state.incidents.get(&number)
+        && incident.revision == revision
+        && let Status::Resolved { at, .. } = incident.status
+    {
+        let incident = Arc::clone(incident);
+        state.incidents.remove(&number);
+        state.to_archive.remove(&(at, number));
+        for alert in incident.alerts.iter() {
+            state.closed_alerts.remove(&(alert.integration, alert.dedup_key.clone(), number));
+        }
+    }
+}
+
+/// Lets a trigger reopen this incident.
+pub(super) fn index_closed(state: &mut State, incident: &Incident) {
+    for alert in incident.alerts.iter().filter(|alert| alert.moved.is_none()) {
+        state.closed_alerts.insert((alert.integration, alert.dedup_key.clone(), incident.number));
+    }
+}
+
+/// Indexes a resolved incident that this alert reopens. `false`: it is not resolved.
+pub(super) fn reopen(state: &mut State, number: IncidentNumber, alert: u32) -> bool {
+    let closed = state.incidents.get(&number).filter(|incident| !incident.is_open()).cloned();
+    let Some(closed) = closed else { return false };
+    index_reopened(state, &closed);
+    if let Some(known) = closed.alerts.get(alert as usize) {
+        state.open_alerts.insert((known.integration, known.dedup_key.clone()), number);
+    }
+    true
+}
+
+/// Indexes a reopened incident; `closed` is its state before.
+pub(super) fn index_reopened(state: &mut State, closed: &Incident) {
+    for alert in &closed.alerts {
+        state.closed_alerts.remove(&(alert.integration, alert.dedup_key.clone(), closed.number));
+    }
+    if let Some(key) = &closed.incident_key {
+        state.open_keys.insert((closed.service, key.clone()), closed.number);
+    }
+}
+
+fn update_counts(
+    state: &mut State,
+    number: IncidentNumber,
+    service: ServiceId,
+    count: StatusKey,
+    enter: bool,
+) {
+    if let StatusKey::Closed(at) = count {
+        if enter {
+            state.to_archive.insert((at, number));
+        } else {
+            state.to_archive.remove(&(at, number));
+        }
+        return;
+    }
+    if count == StatusKey::Held {
+        if enter {
+            state.held.insert(number);
+        } else {
+            state.held.remove(&number);
+        }
+    }
+    let counts = state.open_counts.entry(service).or_default();
+    let n = match count {
+        StatusKey::Triggered => &mut counts.triggered,
+        StatusKey::Held => &mut counts.held,
+        StatusKey::Acknowledged | StatusKey::Closed(_) => &mut counts.acknowledged,
+    };
+    *n = if enter { *n + 1 } else { n.saturating_sub(1) };
+    if *counts == OpenCount::default() {
+        state.open_counts.remove(&service);
+    }
+}

@@ -1,0 +1,63 @@
+//! Replays journals that were written in formats 1 to 5, and migrates the resulting state.
+//!
+//! Some facts had a different effect in those formats. Replay must reproduce it exactly, because servers compare digests
+//! of their states with snapshots written by older releases. Nothing is ever decided in these formats.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::evolve::enqueue_forward;
+use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::{LogEntryKind, NotifyOutcome};
+use crate::notification::answer::conversation::{About, Conversations, Delivery, SentMessage};
+use crate::query::forwarding::queued_by;
+use crate::state::State;
+
+/// The first format with facts for sent messages and forwarded events.
+const CONVERSATIONS: u16 = 6;
+
+/// Applies what a fact of the incidents stage implied in an older format. Call it before the fact is applied.
+pub(crate) fn before_incidents_fact(state: &mut State, fact: &Fact) {
+    if state.format >= CONVERSATIONS {
+        return;
+    }
+    for (forwards, event) in queued_by(state, fact) {
+        enqueue_forward(state, &forwards, &event);
+    }
+    if matches!(fact, Fact::FormatEnabled { format: CONVERSATIONS.., .. }) {
+        // Users can still reply to messages that were sent before the migration.
+        state.conversations = conversations_from_timelines(state);
+    }
+}
+
+/// Rebuilds the sent messages from incident timelines, the only place where older formats recorded them.
+fn conversations_from_timelines(state: &State) -> Conversations {
+    let mut found: BTreeMap<_, Vec<IncidentNumber>> = BTreeMap::new();
+    for incident in state.incidents.values() {
+        for entry in incident.timeline.iter() {
+            let LogEntryKind::Notified { user, channel, contact_method, outcome } = &entry.what else {
+                continue;
+            };
+            let receipt = match outcome {
+                NotifyOutcome::Sent { receipt } => Some(receipt),
+                NotifyOutcome::Unknown { .. } => None,
+                NotifyOutcome::Failed { .. } | NotifyOutcome::Undelivered { .. } => continue,
+            };
+            if channel.has_conversations() && state.users.contains_key(user) {
+                // The incidents of one message have the same time and receipt.
+                let message = (entry.at, *user, *channel, *contact_method, receipt);
+                found.entry(message).or_default().push(incident.number);
+            }
+        }
+    }
+    let mut conversations = Conversations::default();
+    for ((at, user, channel, contact_method, receipt), mut asks) in found {
+        asks.dedup();
+        let about = About::Incidents { asks, informs: Vec::new() };
+        let delivery = receipt.cloned().map_or(Delivery::Unconfirmed, Delivery::Accepted);
+        let message = SentMessage { id: None, channel, contact_method, at, about, delivery };
+        conversations.add_message(user, Arc::new(message));
+    }
+    conversations
+}

@@ -1,0 +1,107 @@
+//! Changes to the response to an incident: its lead, bridge, responders, subscribers and manual pages.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use super::index_keys::change;
+use super::timeline::{write, write_own};
+use crate::access::actor::Agent;
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::conference_bridge::ConferenceBridge;
+use crate::incident::responder::{Reply, Responder};
+use crate::incident::status_update::{LATE_UPDATES_MAX, LateUpdate};
+use crate::incident::{Incident, LogEntryKind};
+use crate::state::State;
+
+pub(super) fn set_lead(
+    state: &mut State,
+    number: IncidentNumber,
+    by: Agent,
+    lead: Option<UserId>,
+    at: Timestamp,
+) {
+    change(state, number, at, |incident| {
+        incident.lead = lead;
+        write(incident, at, by, LogEntryKind::LeadChanged { lead });
+    });
+}
+
+pub(super) fn set_bridge(
+    incident: &mut Incident,
+    by: Agent,
+    bridge: Option<Arc<ConferenceBridge>>,
+    at: Timestamp,
+) {
+    incident.conference_bridge.clone_from(&bridge);
+    write(incident, at, by, LogEntryKind::BridgeChanged { bridge });
+}
+
+pub(super) fn request(
+    incident: &mut Incident,
+    by: Agent,
+    users: &[UserId],
+    message: &Arc<str>,
+    at: Timestamp,
+) {
+    incident.responders.retain(|known| !users.contains(&known.user));
+    incident.responders.extend(users.iter().map(|user| Responder {
+        user: *user,
+        requested_by: by,
+        requested_at: at,
+        message: message.clone(),
+        reply: Reply::Pending,
+        updated_at: at,
+    }));
+    write(
+        incident,
+        at,
+        by,
+        LogEntryKind::RespondersRequested { users: users.to_vec(), message: message.clone() },
+    );
+}
+
+pub(super) fn reply(incident: &mut Incident, by: Agent, user: UserId, reply: Reply, at: Timestamp) {
+    if let Some(responder) = incident.responders.iter_mut().find(|known| known.user == user) {
+        responder.reply = reply;
+        responder.updated_at = at;
+    }
+    write(incident, at, by, LogEntryKind::ResponderReplied { user, reply });
+}
+
+pub(super) fn change_subscribers(
+    incident: &mut Incident,
+    by: Agent,
+    added: &[UserId],
+    removed: &[UserId],
+    at: Timestamp,
+) {
+    incident.subscribers.retain(|user| !removed.contains(user));
+    incident.subscribers.extend(added);
+    write(
+        incident,
+        at,
+        by,
+        LogEntryKind::SubscribersChanged { added: added.to_vec(), removed: removed.to_vec() },
+    );
+}
+
+pub(super) fn keep_late_update(state: &mut State, id: u64, update: &Arc<LateUpdate>) {
+    state.late_updates.insert(id, Arc::clone(update));
+    if state.late_updates.len() > LATE_UPDATES_MAX {
+        state.late_updates = state.late_updates.without_min().1;
+    }
+}
+
+pub(super) fn mark_manual_page(state: &mut State, number: IncidentNumber, at: Timestamp) {
+    change(state, number, at, |incident| incident.is_manual_page = true);
+}
+
+pub(super) fn attempt_page(incident: &mut Incident, attempt: u8, at: Timestamp, next_at: Timestamp) {
+    incident.escalation.attempts = attempt;
+    incident.escalation.next_at = Some(next_at);
+    incident.escalation.pages.clear();
+    if attempt > 1 {
+        write_own(incident, at, LogEntryKind::PageRepeated { attempt });
+    }
+}

@@ -1,0 +1,430 @@
+//! The state as a stream of records, so that a snapshot is written and read element by element.
+//!
+//! Indices are not stored: a restore rebuilds them.
+
+use std::sync::Arc;
+
+use pd_base::fields::is_default;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::access::sign_in::SignIns;
+use crate::access::token::Token;
+use crate::command::CommandResult;
+use crate::command::stored_object::StoredObject;
+use crate::event::change_event::ChangeEvent;
+use crate::event::directions::RequestResult;
+use crate::event::rule::{Rule, RuleCount, RuleRef, RuleScope};
+use crate::event::sender_order::Mark;
+use crate::event::unapplied::Unapplied;
+use crate::evolve;
+use crate::fact::RememberedClose;
+use crate::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, TokenId, UserId};
+use crate::incident::Incident;
+use crate::incident::action::LastAction;
+use crate::incident::status_update::LateUpdate;
+use crate::incident::unreached::RetryPace;
+use crate::notification::answer::conversation::{DecidedAnswer, SentMessage};
+use crate::notification::answer::poll::Poll;
+use crate::notification::forward::queue::{QueueStatus, QueuedEvent};
+use crate::on_call::cover::CoverRequest;
+use crate::on_call::handoff::HandoffNote;
+use crate::on_call::history::HistoryRecord;
+use crate::on_call::policy::EscalationPolicy;
+use crate::on_call::schedule::{Calendar, Feed, Schedule};
+use crate::on_call::shift_notice::ShiftWatch;
+use crate::service::Service;
+use crate::service::heartbeat::Heartbeat;
+use crate::service::maintenance::MaintenanceWindow;
+use crate::span::Span;
+use crate::state::{Account, CommandRecord, Door, Quarantined, State};
+use crate::system::activity::Lapse;
+use crate::system::audit::Change;
+use crate::system::clock_step::ClockCorrection;
+use crate::user::User;
+use crate::user::subscription::WeeklyReport;
+use crate::user::team::Team;
+
+/// One element of the state. Stored names never change their meaning.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub enum Record {
+    /// The enabled format; absent in the first.
+    Format(u16),
+    /// Keeps older releases from loading the snapshot, like the fact of the same name.
+    RequiresFormat7 {},
+    RequiresFormat8 {},
+    /// When links to incident pages were last revoked; absent if never.
+    LinksRevoked(Timestamp),
+    Account(Account),
+    Counters(Counters),
+    Door {
+        id: Uuid,
+        door: Door,
+    },
+    User(Arc<User>),
+    Service(Arc<Service>),
+    Policy(Arc<EscalationPolicy>),
+    /// A schedule, with its overrides.
+    Schedule(Arc<Schedule>),
+    /// The next target of a round-robin level.
+    RoundRobin {
+        rule: EscalationRuleId,
+        /// The index of the target.
+        next: u32,
+    },
+    /// A secret iCalendar address.
+    Feed(Arc<Feed>),
+    /// A calendar of absences.
+    Calendar(Arc<Calendar>),
+    Token(Arc<Token>),
+    /// An incident that is not archived.
+    Incident(Arc<Incident>),
+    /// A user's last action, for an undo.
+    Action(Arc<LastAction>),
+    /// A recent acknowledge or resolve.
+    Close(RememberedClose),
+    /// An event with its sender's id; oldest first.
+    Taken {
+        /// The sender's id of the event, the same for all attempts.
+        sent_as: Uuid,
+        at: Timestamp,
+    },
+    /// The result of a command; oldest first.
+    Judged {
+        judged: CommandRecord,
+        verdict: CommandResult,
+    },
+    /// A quarantined input; oldest first.
+    Quarantined(Quarantined),
+    /// A list of event rules.
+    Rules {
+        scope: RuleScope,
+        rules: Arc<Vec<Rule>>,
+    },
+    /// Drops and failures of an event rule.
+    RuleCount {
+        rule: RuleRef,
+        count: RuleCount,
+    },
+    Window(Arc<MaintenanceWindow>),
+    Heartbeat(Arc<Heartbeat>),
+    Team(Arc<Team>),
+    /// An object of a kind that has no record of its own.
+    Object(Box<StoredObject>),
+    ShiftWatch(ScheduleId, Arc<ShiftWatch>),
+    /// A change of the configuration; oldest first.
+    Audited(Arc<Change>),
+    ChangeEvent(Arc<ChangeEvent>),
+    RequestResult(Arc<RequestResult>),
+    ForwardQueue(ObjectId, QueueStatus),
+    /// With its number.
+    ForwardEvent(ObjectId, u64, Arc<QueuedEvent>),
+    /// Oldest first.
+    Message(UserId, Arc<SentMessage>),
+    /// Oldest first.
+    Answer(Arc<DecidedAnswer>),
+    /// The number of the latest note about a message.
+    MessageNotes(u64),
+    /// With its provider.
+    Poll(Arc<str>, Poll),
+    OrderMark(Arc<Mark>),
+    /// Oldest first.
+    Unapplied(Arc<Unapplied>),
+    /// The time that the ledger covers.
+    Ledger(Span),
+    /// The events of an hour.
+    Accepted(Timestamp, u64),
+    /// Oldest first.
+    Lapse(Lapse),
+    TokenUsed(TokenId, Timestamp),
+    SignIns(UserId, Arc<SignIns>),
+    WeeklyReport(UserId, Arc<WeeklyReport>),
+    HandoffNote(ScheduleId, Arc<HandoffNote>),
+    CoverRequest(Arc<CoverRequest>),
+    /// From format 7.
+    LateUpdate(u64, Arc<LateUpdate>),
+    /// From format 7.
+    History(HistoryRecord),
+    /// From format 8.
+    RetryPace(PolicyId, RetryPace),
+    /// From format 8.
+    ClockCorrection(ClockCorrection),
+}
+
+/// Totals since the installation was set up.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Counters {
+    /// Configuration objects.
+    pub objects: u64,
+    /// Incidents.
+    pub opened: u64,
+    /// Pages of this epoch.
+    pub pages: u64,
+    /// Quarantined inputs.
+    pub quarantined: u64,
+    /// Dropped events.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub dropped: u64,
+    /// Since when `pd` has surely received pings.
+    #[serde(default, skip_serializing_if = "is_epoch")]
+    pub up_since: Timestamp,
+}
+
+fn is_epoch(at: &Timestamp) -> bool {
+    *at == Timestamp::EPOCH
+}
+
+/// The state, element by element, in an order that is the same on every replica.
+pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
+    let counters = Counters {
+        objects: state.objects_total,
+        opened: state.incidents_total,
+        pages: state.pages_total,
+        quarantined: state.quarantined_total,
+        dropped: state.dropped_total,
+        up_since: state.up_since,
+    };
+    let judged = |judged: &CommandRecord| {
+        let verdict = state.command_results.get(&judged.id)?.clone();
+        Some(Record::Judged { judged: judged.clone(), verdict })
+    };
+    let format = Some(state.format).filter(|format| *format > 0).map(Record::Format);
+    let links = Some(state.links_revoked_at).filter(|at| !is_epoch(at)).map(Record::LinksRevoked);
+    format
+        .into_iter()
+        .chain(state.has_format_7().then_some(Record::RequiresFormat7 {}))
+        .chain(state.has_format_8().then_some(Record::RequiresFormat8 {}))
+        .chain(links)
+        .chain(state.account.iter().map(|account| Record::Account(account.clone())))
+        .chain(std::iter::once(Record::Counters(counters)))
+        .chain(state.doors.iter().map(|(id, door)| Record::Door { id: *id, door: door.clone() }))
+        .chain(state.users.values().cloned().map(Record::User))
+        .chain(state.services.values().cloned().map(Record::Service))
+        .chain(state.policies.values().cloned().map(Record::Policy))
+        .chain(state.schedules.values().cloned().map(Record::Schedule))
+        .chain(state.round_robin.iter().map(|(rule, next)| Record::RoundRobin { rule: *rule, next: *next }))
+        .chain(state.feeds.values().cloned().map(Record::Feed))
+        .chain(state.calendars.values().cloned().map(Record::Calendar))
+        .chain(state.tokens.values().cloned().map(Record::Token))
+        .chain(state.incidents.values().cloned().map(Record::Incident))
+        .chain(state.last_actions.values().cloned().map(Record::Action))
+        .chain(state.recent_closes.values().cloned().map(Record::Close))
+        .chain(
+            state.seen_event_order.iter().map(|(at, sent_as)| Record::Taken { sent_as: *sent_as, at: *at }),
+        )
+        .chain(state.command_records.iter().filter_map(judged))
+        .chain(state.quarantine.iter().cloned().map(Record::Quarantined))
+        .chain(remaining_records(state))
+        .chain(conversation_records(state))
+        .chain(state.order_marks.iter().cloned().map(Record::OrderMark))
+        .chain(state.unapplied.iter().cloned().map(Record::Unapplied))
+        .chain(state.ledger.covered.map(Record::Ledger))
+        .chain(state.ledger.accepted.iter().map(|(hour, count)| Record::Accepted(*hour, *count)))
+        .chain(state.ledger.lapses.iter().cloned().map(Record::Lapse))
+        .chain(state.retry_paces.iter().map(|(policy, pace)| Record::RetryPace(*policy, *pace)))
+        .chain(state.clock_correction.map(Record::ClockCorrection))
+        .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
+        .chain(state.sign_ins.iter().map(|(user, it)| Record::SignIns(*user, Arc::clone(it))))
+        .chain(state.weekly_reports.iter().map(|(user, it)| Record::WeeklyReport(*user, Arc::clone(it))))
+        .chain(state.handoff_notes.iter().map(|(id, note)| Record::HandoffNote(*id, Arc::clone(note))))
+        .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
+        .chain(state.late_updates.iter().map(|(id, update)| Record::LateUpdate(*id, Arc::clone(update))))
+        .chain(state.history.records().map(Record::History))
+}
+
+/// The records that are needed to accept an event, to decide whom it pages, and to check an API token.
+pub fn configuration_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
+    records(state).filter(|record| {
+        matches!(
+            record,
+            Record::Format(_)
+                | Record::Account(_)
+                | Record::User(_)
+                | Record::Service(_)
+                | Record::Policy(_)
+                | Record::Schedule(_)
+                | Record::RoundRobin { .. }
+                | Record::Calendar(_)
+                | Record::Token(_)
+                | Record::Rules { .. }
+                | Record::Window(_)
+                | Record::Heartbeat(_)
+                | Record::Team(_)
+                | Record::Object(_)
+        )
+    })
+}
+
+fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
+    let all = &state.conversations;
+    let messages = all
+        .messages
+        .iter()
+        .flat_map(|(user, sent)| sent.iter().map(|it| Record::Message(*user, Arc::clone(it))));
+    messages
+        .chain(all.answers.values().flatten().cloned().map(Record::Answer))
+        .chain(Some(all.notes).filter(|notes| *notes > 0).map(Record::MessageNotes))
+        .chain(state.polls.iter().map(|(provider, poll)| Record::Poll(Arc::clone(provider), poll.clone())))
+}
+
+fn remaining_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
+    let rules =
+        |(scope, rules): (&RuleScope, &Arc<Vec<Rule>>)| Record::Rules { scope: *scope, rules: rules.clone() };
+    let count = |(rule, count): (&RuleRef, &RuleCount)| Record::RuleCount {
+        rule: rule.clone(),
+        count: count.clone(),
+    };
+    let counts = state.rule_counts.iter().map(count);
+    let windows = state.windows.values().cloned().map(Record::Window);
+    let heartbeats = state.heartbeats.values().cloned().map(Record::Heartbeat);
+    let teams = state.teams.values().cloned().map(Record::Team);
+    let objects = Kind::ALL.iter().flat_map(|kind| state.stored(*kind)).map(Record::Object);
+    let audit = state.audit.iter().cloned().map(Record::Audited);
+    state
+        .rules
+        .iter()
+        .map(rules)
+        .chain(counts)
+        .chain(windows)
+        .chain(heartbeats)
+        .chain(teams)
+        .chain(objects)
+        .chain(state.shift_watches.iter().map(|(id, watch)| Record::ShiftWatch(*id, Arc::clone(watch))))
+        .chain(audit)
+        .chain(state.change_events.values().flatten().cloned().map(Record::ChangeEvent))
+        .chain(state.request_results.values().cloned().map(Record::RequestResult))
+        .chain(state.forward_queues.iter().flat_map(|(id, queue)| {
+            let events =
+                queue.events.iter().map(|(number, it)| Record::ForwardEvent(*id, *number, Arc::clone(it)));
+            std::iter::once(Record::ForwardQueue(*id, queue.status.clone())).chain(events)
+        }))
+}
+
+/// Rebuilds the state with all its indices.
+pub fn restore(records: impl Iterator<Item = Record>) -> State {
+    let mut state = State::default();
+    for record in records {
+        insert_record(&mut state, record);
+    }
+    state
+}
+
+fn insert_record(state: &mut State, record: Record) {
+    match record {
+        Record::Format(format) => state.format = format,
+        Record::RequiresFormat7 {} | Record::RequiresFormat8 {} => {}
+        Record::ClockCorrection(correction) => state.clock_correction = Some(correction),
+        Record::RetryPace(policy, pace) => _ = state.retry_paces.insert(policy, pace),
+        Record::LinksRevoked(at) => state.links_revoked_at = at,
+        Record::Account(account) => state.account = Some(account),
+        Record::Counters(counters) => {
+            state.objects_total = counters.objects;
+            state.incidents_total = counters.opened;
+            state.pages_total = counters.pages;
+            state.quarantined_total = counters.quarantined;
+            state.dropped_total = counters.dropped;
+            state.up_since = counters.up_since;
+        }
+        Record::Door { id, door } => {
+            state.doors.insert(id, door);
+        }
+        Record::User(user) => {
+            state.users.insert(user);
+        }
+        Record::Service(service) => {
+            for integration in &service.integrations {
+                evolve::index_integration(state, service.id, integration);
+            }
+            state.services.insert(service);
+        }
+        Record::Policy(policy) => {
+            state.policies.insert(policy);
+        }
+        Record::Schedule(schedule) => {
+            state.schedules.insert(schedule);
+        }
+        Record::RoundRobin { rule, next } => {
+            state.round_robin.insert(rule, next);
+        }
+        Record::Feed(feed) => {
+            state.feeds.insert(feed);
+        }
+        Record::Calendar(calendar) => evolve::set_calendar(state, calendar),
+        Record::Token(token) => {
+            state.tokens.insert(token);
+        }
+        Record::Incident(mut incident) => {
+            if let Some(parsed) = Arc::get_mut(&mut incident) {
+                parsed.shrink();
+            }
+            evolve::insert_incident(state, incident);
+        }
+        Record::Action(action) => {
+            state.last_actions.insert(action.by, action);
+        }
+        Record::Close(close) => {
+            let (integration, key) = (close.integration, close.dedup_key.clone());
+            state.recent_close_order.insert((close.accepted_at, integration, key.clone()));
+            state.recent_closes.insert((integration, key), close);
+        }
+        Record::Taken { sent_as, at } => {
+            state.seen_events.insert(sent_as);
+            state.seen_event_order.push_back((at, sent_as));
+        }
+        Record::Judged { judged, verdict } => {
+            if let Some(key) = &judged.idempotency_key {
+                state.idempotency_keys.insert(key.clone(), judged.id);
+            }
+            state.command_results.insert(judged.id, verdict);
+            state.command_records.push_back(judged);
+        }
+        Record::Quarantined(entry) => state.quarantine.push_back(entry),
+        Record::Rules { scope, rules } => {
+            state.rules.insert(scope, rules);
+        }
+        Record::RuleCount { rule, count } => {
+            state.rule_counts.insert(rule, count);
+        }
+        Record::Window(window) => evolve::insert_window(state, window),
+        Record::Heartbeat(heartbeat) => evolve::insert_heartbeat(state, heartbeat),
+        Record::Team(team) => {
+            state.teams.insert(team);
+        }
+        Record::Object(object) => {
+            object.insert_into(state);
+        }
+        Record::ShiftWatch(id, watch) => evolve::set_shift_watch(state, id, Some(watch)),
+        Record::ChangeEvent(change) => evolve::record_change_event(state, change),
+        Record::RequestResult(result) => evolve::record_request(state, result),
+        Record::ForwardQueue(id, status) => state.forward_queues.entry(id).or_default().status = status,
+        Record::ForwardEvent(id, number, event) => {
+            state.forward_queues.entry(id).or_default().events.insert(number, event);
+        }
+        Record::Message(user, message) => {
+            state.conversations.messages.entry(user).or_default().push_back(message)
+        }
+        Record::Answer(answer) => {
+            state.conversations.answers.entry(answer.result.user).or_default().push_back(answer)
+        }
+        Record::MessageNotes(notes) => state.conversations.notes = notes,
+        Record::Poll(provider, poll) => _ = state.polls.insert(provider, poll),
+        Record::OrderMark(mark) => state.order_marks.insert(mark),
+        Record::Unapplied(event) => state.unapplied.push(event),
+        Record::Ledger(covered) => state.ledger.covered = Some(covered),
+        Record::Accepted(hour, count) => _ = state.ledger.accepted.insert(hour, count),
+        Record::Lapse(lapse) => state.ledger.lapses.push_back(lapse),
+        Record::TokenUsed(token, at) => _ = state.ledger.token_uses.insert(token, at),
+        Record::CoverRequest(request) => _ = state.cover_requests.insert(request.number, request),
+        Record::LateUpdate(id, update) => _ = state.late_updates.insert(id, update),
+        Record::History(record) => evolve::restore_history(state, record),
+        Record::HandoffNote(id, note) => _ = state.handoff_notes.insert(id, note),
+        Record::WeeklyReport(user, report) => _ = state.weekly_reports.insert(user, report),
+        Record::SignIns(user, sign_ins) => _ = state.sign_ins.insert(user, sign_ins),
+        Record::Audited(change) => {
+            state.audit_total = change.number;
+            state.audit.restore(change);
+        }
+    }
+}

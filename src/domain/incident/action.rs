@@ -1,0 +1,287 @@
+//! A user's last action on incidents or overrides, kept so that it can be undone.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
+
+use super::responder::Reply;
+use super::{Acknowledgement, Assignment, Escalation, Group, Hold, Incident, Status};
+use crate::access::actor::Agent;
+use crate::id::{IncidentNumber, OverrideId, PolicyId, ScheduleId, UserId};
+use crate::on_call::schedule::Override;
+use crate::service::support_hours::UrgencyChange;
+
+/// How long an action can be undone.
+pub const UNDO_WITHIN: Duration = Duration::from_secs(10 * 60);
+
+/// Kind of action on incidents, or on an override.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, IntoStaticStr)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum ActionKind {
+    Acknowledge,
+    /// To users, or to another policy.
+    Assign,
+    Escalate,
+    Snooze,
+    Merge,
+    /// An incident was opened by hand.
+    Open,
+    Unacknowledge,
+    /// Incidents, or some of their alerts.
+    Resolve,
+    /// Title, urgency or priority.
+    Change,
+    CreateOverride,
+    DeleteOverride,
+    Swap,
+    /// Any other change of who is on call: going away, for example.
+    ChangeShifts,
+}
+
+impl ActionKind {
+    /// The API's name.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+
+    /// For use in a sentence.
+    pub fn phrase(self) -> &'static str {
+        match self {
+            Self::CreateOverride => "create an override",
+            Self::DeleteOverride => "delete an override",
+            Self::Swap => "swap shifts",
+            Self::ChangeShifts => "change shifts",
+            other => other.as_str(),
+        }
+    }
+
+    pub fn is_undoable(self) -> bool {
+        match self {
+            Self::Acknowledge
+            | Self::Assign
+            | Self::Escalate
+            | Self::Snooze
+            | Self::Merge
+            | Self::CreateOverride
+            | Self::DeleteOverride
+            | Self::Swap => true,
+            Self::Open | Self::Unacknowledge | Self::Resolve | Self::Change | Self::ChangeShifts => false,
+        }
+    }
+}
+
+/// A user's last action.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct LastAction {
+    pub by: UserId,
+    pub what: ActionKind,
+    pub at: Timestamp,
+    /// The incidents before it; empty if it cannot be undone.
+    pub before: Vec<UndoState>,
+    /// Set if the action was on an override.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cover: Option<Box<OverrideChange>>,
+}
+
+/// An override that was created or deleted, with what an undo needs to recognise later changes by others.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct OverrideChange {
+    pub schedule: ScheduleId,
+    /// As created, or as it was before it was deleted.
+    pub entry: Override,
+    /// The part already served, which a deletion keeps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left: Option<Override>,
+    /// Overrides of the same time that it took precedence over before it was deleted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub under: Vec<OverrideId>,
+    /// Overrides of the same time that took precedence over it before it was deleted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub over: Vec<OverrideId>,
+    /// The other overrides of a swap.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<Override>,
+}
+
+/// What an undo restores of an incident. Fields are as in [`Incident`].
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct UndoState {
+    pub number: IncidentNumber,
+    pub status: Status,
+    pub status_changed_at: Timestamp,
+    pub status_changed_by: Agent,
+    pub policy: PolicyId,
+    pub assignments: Vec<Assignment>,
+    pub acknowledgements: Vec<Acknowledgement>,
+    pub escalation: Escalation,
+    pub unacknowledge_at: Option<Timestamp>,
+    pub snoozed: bool,
+    pub remind_at: Option<Timestamp>,
+    pub hand_over_at: Option<Timestamp>,
+    pub auto_resolve_at: Option<Timestamp>,
+    pub urgency_change: Option<UrgencyChange>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Hold>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<Box<Group>>,
+    /// Responders' replies, and when each last changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replies: Vec<(UserId, Reply, Timestamp)>,
+}
+
+impl UndoState {
+    pub fn of(incident: &Incident) -> Self {
+        let Incident {
+            number,
+            status,
+            status_changed_at,
+            status_changed_by,
+            policy,
+            assignments,
+            acknowledgements,
+            escalation,
+            unacknowledge_at,
+            snoozed,
+            remind_at,
+            hand_over_at,
+            auto_resolve_at,
+            urgency_change,
+            responders,
+            hold,
+            group,
+            // An undo leaves the others as they are.
+            title: _,
+            service: _,
+            urgency: _,
+            priority: _,
+            incident_key: _,
+            details: _,
+            conference_bridge: _,
+            lead: _,
+            merged: _,
+            is_manual_page: _,
+            created_at: _,
+            updated_at: _,
+            subscribers: _,
+            acted: _,
+            alerts: _,
+            timeline: _,
+            revision: _,
+        } = incident;
+        Self {
+            number: *number,
+            status: status.clone(),
+            status_changed_at: *status_changed_at,
+            status_changed_by: *status_changed_by,
+            policy: *policy,
+            assignments: assignments.clone(),
+            acknowledgements: acknowledgements.clone(),
+            escalation: escalation.clone(),
+            unacknowledge_at: *unacknowledge_at,
+            snoozed: *snoozed,
+            remind_at: *remind_at,
+            hand_over_at: *hand_over_at,
+            auto_resolve_at: *auto_resolve_at,
+            urgency_change: *urgency_change,
+            hold: hold.clone(),
+            group: group.clone(),
+            replies: responders.iter().map(|it| (it.user, it.reply, it.updated_at)).collect(),
+        }
+    }
+
+    /// Restores the incident. Of the responders' replies only that of `by` is restored, because acknowledging made `by`
+    /// join.
+    pub fn restore(&self, incident: &mut Incident, by: UserId) {
+        let Self {
+            number: _,
+            status,
+            status_changed_at,
+            status_changed_by,
+            policy,
+            assignments,
+            acknowledgements,
+            escalation,
+            unacknowledge_at,
+            snoozed,
+            remind_at,
+            hand_over_at,
+            auto_resolve_at,
+            urgency_change,
+            hold,
+            group,
+            replies,
+        } = self.clone();
+        // An open incident keeps its present grouping.
+        if !incident.is_open() {
+            incident.group = group;
+        }
+        incident.status = status;
+        incident.status_changed_at = status_changed_at;
+        incident.status_changed_by = status_changed_by;
+        incident.policy = policy;
+        incident.assignments = assignments;
+        incident.acknowledgements = acknowledgements;
+        incident.escalation = escalation;
+        incident.unacknowledge_at = unacknowledge_at;
+        incident.snoozed = snoozed;
+        incident.remind_at = remind_at;
+        incident.hand_over_at = hand_over_at;
+        incident.auto_resolve_at = auto_resolve_at;
+        incident.urgency_change = urgency_change;
+        incident.hold = hold;
+        let own = |user: UserId| replies.iter().find(|(known, ..)| *known == by && user == by);
+        for responder in &mut incident.responders {
+            if let Some((_, reply, at)) = own(responder.user) {
+                (responder.reply, responder.updated_at) = (*reply, *at);
+            }
+        }
+    }
+}
+
+/// Who acted on an incident last: an undo must not revert later actions of others.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LastActor {
+    pub by: Agent,
+    pub at: Timestamp,
+}
+
+/// Result of an undo.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct UndoResult {
+    pub what: ActionKind,
+    /// When the action had been taken.
+    pub at: Timestamp,
+    pub restored: Vec<IncidentNumber>,
+    /// Incidents that were not restored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left: Vec<NotUndone>,
+    /// The override that was deleted or recreated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cover: Option<(ScheduleId, Override)>,
+}
+
+/// An incident that an undo did not restore.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct NotUndone {
+    pub number: IncidentNumber,
+    pub why: NotUndoneReason,
+}
+
+/// Why an action on an incident can no longer be undone.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NotUndoneReason {
+    /// Another user, a sender or the service's own rules have acted on it since.
+    ActedSince(Agent),
+    /// It is archived.
+    Gone,
+    /// The incident it was merged into is closed.
+    TargetClosed(IncidentNumber),
+    /// An assignee or the policy was deleted.
+    Removed,
+    /// This open incident has its key.
+    KeyTaken(IncidentNumber),
+}

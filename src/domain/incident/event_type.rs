@@ -1,0 +1,188 @@
+//! What happens to incidents, as PagerDuty's webhooks name it.
+
+use pd_base::fields::is_default;
+use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantArray};
+
+use super::action::ActionKind;
+use super::responder::Reply;
+use super::{EscalateReason, Incident, LogEntry, LogEntryKind};
+use crate::id::UserId;
+
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, VariantArray, IntoStaticStr,
+)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum EventType {
+    Triggered,
+    Acknowledged,
+    Unacknowledged,
+    /// To other users, by hand or at the end of a shift.
+    Reassigned,
+    Escalated,
+    /// To another escalation policy.
+    Delegated,
+    PriorityUpdated,
+    Resolved,
+    Reopened,
+    Annotated,
+    #[strum(serialize = "responder.added")]
+    ResponderAdded,
+    #[strum(serialize = "responder.replied")]
+    ResponderReplied,
+    StatusUpdatePublished,
+}
+
+impl EventType {
+    pub const ALL: &'static [Self] = Self::VARIANTS;
+
+    /// Such as `incident.triggered`.
+    pub fn name(self) -> String {
+        format!("incident.{}", <&str>::from(self))
+    }
+
+    /// What a new log entry means; `None`: PagerDuty has no event for it.
+    fn of(entry: &LogEntryKind) -> Option<Self> {
+        Some(match entry {
+            LogEntryKind::Acknowledged => Self::Acknowledged,
+            LogEntryKind::Unacknowledged { .. } => Self::Unacknowledged,
+            LogEntryKind::Resolved { .. } => Self::Resolved,
+            LogEntryKind::Reopened { .. } => Self::Reopened,
+            LogEntryKind::Escalated { users, .. } if users.is_empty() => return None,
+            LogEntryKind::Escalated { reason, .. } => match reason {
+                EscalateReason::Timeout | EscalateReason::NobodyReached | EscalateReason::Requested => {
+                    Self::Escalated
+                }
+                EscalateReason::ShiftEnded => Self::Reassigned,
+                // Another entry has the event.
+                EscalateReason::Opened
+                | EscalateReason::Unacknowledged
+                | EscalateReason::Reopened
+                | EscalateReason::Retry => {
+                    return None;
+                }
+            },
+            LogEntryKind::FallbackPaged { .. } => Self::Escalated,
+            LogEntryKind::Assigned { .. } => Self::Reassigned,
+            LogEntryKind::PolicyChanged { .. } => Self::Delegated,
+            LogEntryKind::PriorityChanged { .. } => Self::PriorityUpdated,
+            LogEntryKind::Annotated { .. } => Self::Annotated,
+            LogEntryKind::StatusUpdated { .. } => Self::StatusUpdatePublished,
+            LogEntryKind::RespondersRequested { .. } => Self::ResponderAdded,
+            LogEntryKind::ResponderReplied { reply: Reply::Joined | Reply::Declined, .. } => {
+                Self::ResponderReplied
+            }
+            LogEntryKind::Undone { what } => match what {
+                ActionKind::Acknowledge | ActionKind::Snooze => Self::Unacknowledged,
+                ActionKind::Assign | ActionKind::Escalate => Self::Reassigned,
+                ActionKind::Merge => Self::Reopened,
+                ActionKind::Open
+                | ActionKind::Unacknowledge
+                | ActionKind::Resolve
+                | ActionKind::Change
+                | ActionKind::CreateOverride
+                | ActionKind::DeleteOverride
+                | ActionKind::Swap
+                | ActionKind::ChangeShifts => return None,
+            },
+            LogEntryKind::Triggered { .. }
+            | LogEntryKind::Repeated { .. }
+            | LogEntryKind::AlertAdded { .. }
+            | LogEntryKind::AlertResolved { .. }
+            | LogEntryKind::PathRepeated { .. }
+            | LogEntryKind::PathExhausted
+            | LogEntryKind::PageRepeated { .. }
+            | LogEntryKind::LeadChanged { .. }
+            | LogEntryKind::BridgeChanged { .. }
+            | LogEntryKind::NobodyReached { .. }
+            | LogEntryKind::Notified { .. }
+            | LogEntryKind::AttemptFailed { .. }
+            | LogEntryKind::NotificationsCancelled { .. }
+            | LogEntryKind::NoteDeleted { .. }
+            | LogEntryKind::Linked { .. }
+            | LogEntryKind::LinkRemoved { .. }
+            | LogEntryKind::PrecededByChange { .. }
+            | LogEntryKind::Rated { .. }
+            | LogEntryKind::SubscribersChanged { .. }
+            | LogEntryKind::Snoozed { .. }
+            | LogEntryKind::Reminded { .. }
+            | LogEntryKind::ResponderReplied { .. }
+            | LogEntryKind::MergedFrom { .. }
+            | LogEntryKind::MergeTakenBack { .. }
+            | LogEntryKind::TitleChanged { .. }
+            | LogEntryKind::UrgencyChanged { .. }
+            | LogEntryKind::RuleApplied { .. }
+            | LogEntryKind::Held { .. }
+            | LogEntryKind::Released { .. }
+            | LogEntryKind::Answered { .. }
+            | LogEntryKind::Informed { .. }
+            | LogEntryKind::OutagePaged(_)
+            | LogEntryKind::Omitted { .. } => return None,
+        })
+    }
+}
+
+/// An event of an incident.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct IncidentEvent {
+    pub what: EventType,
+    /// Index of the log entry that records it.
+    pub entry: u32,
+    /// Which event of that entry, from 0: users who are asked to help together have one entry, but an event each.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub part: u32,
+}
+
+impl IncidentEvent {
+    /// The events of an incident since it was `old`; `None`: since it was opened.
+    ///
+    /// An incident that is held is triggered when it pages or somebody acts on it. If it is resolved before, nobody
+    /// hears of it.
+    pub fn since(old: Option<&Incident>, new: &Incident) -> Vec<Self> {
+        if !is_announced(new) {
+            return Vec::new();
+        }
+        let is_first = !old.is_some_and(is_announced);
+        let start = old.map_or(0, Incident::log_entries_total);
+        let mut events = Vec::new();
+        events.extend(is_first.then_some(Self { what: EventType::Triggered, entry: 0, part: 0 }));
+        let mut delegated = false;
+        for (entry, log_entry) in new.log_entries().filter(|(index, _)| *index >= start) {
+            let Some(what) = EventType::of(&log_entry.what) else { continue };
+            delegated |= what == EventType::Delegated;
+            // Whoever gets a new incident, or one with a new policy, is part of that event.
+            // Retries pass through the same levels every few seconds, which is no news either.
+            let is_retry = new.escalation.is_retry && !new.escalation.reached;
+            let is_implied = what == EventType::Escalated && (is_first || delegated || is_retry)
+                || what == EventType::Reassigned && is_first;
+            let parts = match &log_entry.what {
+                LogEntryKind::RespondersRequested { users, .. } => u32::try_from(users.len()).unwrap_or(0),
+                _ => u32::from(!is_implied),
+            };
+            events.extend((0..parts).map(|part| Self { what, entry, part }));
+        }
+        events
+    }
+
+    /// The responder whom it is about; `entry` is its log entry.
+    pub fn responder(self, entry: &LogEntry) -> Option<UserId> {
+        match &entry.what {
+            LogEntryKind::RespondersRequested { users, .. } => {
+                users.get(usize::try_from(self.part).ok()?).copied()
+            }
+            LogEntryKind::ResponderReplied { user, .. } => Some(*user),
+            _ => None,
+        }
+    }
+}
+
+/// Whether it has paged somebody, or somebody has acted on it.
+fn is_announced(incident: &Incident) -> bool {
+    incident.timeline.iter().any(|entry| {
+        matches!(
+            entry.what,
+            LogEntryKind::Escalated { .. } | LogEntryKind::Assigned { .. } | LogEntryKind::Acknowledged
+        )
+    })
+}

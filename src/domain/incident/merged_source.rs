@@ -1,0 +1,48 @@
+//! What a merge carries over besides alerts.
+
+use std::sync::Arc;
+
+use pd_base::fields::is_default;
+use serde::{Deserialize, Serialize};
+
+use crate::id::{IncidentNumber, ObjectId, PolicyId, PriorityId, ServiceId, UserId};
+use crate::incident::Incident;
+use crate::incident::conference_bridge::ConferenceBridge;
+use crate::incident::responder::Responder;
+
+/// What an incident gained when another was merged into it. It keeps the other incident's audience informed, and lets
+/// an undo take back exactly this.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct MergedSource {
+    pub from: IncidentNumber,
+    /// Subscribers of these services, and of the teams that own these policies, get the status updates.
+    pub scopes: Vec<(ServiceId, PolicyId)>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub team_channels: Vec<ObjectId>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub subscribers: Vec<UserId>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub responders: Vec<Responder>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub priority: Option<RaisedPriority>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub raised_urgency: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lead: Option<UserId>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub bridge: Option<Arc<ConferenceBridge>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct RaisedPriority {
+    pub from: Option<PriorityId>,
+    pub to: PriorityId,
+}
+
+impl Incident {
+    /// Its own service and policy, and those of the incidents that were merged into it.
+    pub fn scopes(&self) -> impl Iterator<Item = (ServiceId, PolicyId)> {
+        let merged = self.merged.iter().flat_map(|source| source.scopes.iter().copied());
+        std::iter::once((self.service, self.policy)).chain(merged)
+    }
+}

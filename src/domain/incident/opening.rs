@@ -1,0 +1,58 @@
+//! What an incident is created from.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::access::actor::Agent;
+use crate::event::{DedupKey, EventAddress, EventExcerpt};
+use crate::id::{IncidentNumber, IntegrationId, PolicyId, PriorityId, ServiceId};
+use crate::service::support_hours::UrgencyChange;
+use crate::user::Urgency;
+
+/// See [`Fact::IncidentOpened`].
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct IncidentOpened {
+    pub number: IncidentNumber,
+    pub service: ServiceId,
+    pub policy: PolicyId,
+    pub urgency: Urgency,
+    pub at: Timestamp,
+    /// When it resolves automatically.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auto_resolve_at: Option<Timestamp>,
+    /// Next change of urgency by the service's support hours.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub urgency_change: Option<UrgencyChange>,
+    pub cause: Cause,
+}
+
+/// What opened an incident.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Cause {
+    /// A trigger event.
+    Event {
+        integration: IntegrationId,
+        dedup_key: DedupKey,
+        digest: EventExcerpt,
+        accepted_at: Timestamp,
+        /// Where the complete event is stored.
+        address: EventAddress,
+    },
+    /// A request by a user or by `pd` itself.
+    Request {
+        by: Agent,
+        /// One line.
+        title: Arc<str>,
+        /// At most 1 KiB.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        details: Option<Arc<str>>,
+        /// Unique among the open incidents of the service.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        incident_key: Option<DedupKey>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        priority: Option<PriorityId>,
+    },
+}

@@ -1,0 +1,59 @@
+//! The record of a page that a server sent from its local buffer while the database was down.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::event::DedupKey;
+use crate::id::{ContactMethodId, IntegrationId, NotificationRuleId, ServiceId, UserId};
+use crate::incident::NotifyOutcome;
+use crate::user::Channel;
+
+/// One message to one contact method.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct OutagePage {
+    /// The server that sent it.
+    pub node: Arc<str>,
+    pub sent_at: Timestamp,
+    pub user: UserId,
+    pub channel: Channel,
+    pub contact_method: ContactMethodId,
+    pub outcome: NotifyOutcome,
+}
+
+impl OutagePage {
+    pub fn was_sent(&self) -> bool {
+        matches!(self.outcome, NotifyOutcome::Sent { .. })
+    }
+}
+
+/// Identifies an alert before it has an incident number.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct BufferedAlert {
+    pub service: ServiceId,
+    /// `None` if `key` is an incident key, as for a heartbeat.
+    pub integration: Option<IntegrationId>,
+    /// After event rules have rewritten it.
+    pub key: DedupKey,
+    /// When its first buffered trigger arrived.
+    pub arrived_at: Timestamp,
+}
+
+/// One notification in an outage page.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct PageItem {
+    pub alert: BufferedAlert,
+    /// From 1; 0 for the last resort.
+    pub level: u8,
+    pub round: u8,
+    /// The user's notification rule, if there is one.
+    pub rule: Option<NotificationRuleId>,
+}
+
+/// An outage page and the alerts that it listed, for their timelines.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct OutagePageReport {
+    pub page: Arc<OutagePage>,
+    pub alerts: Vec<BufferedAlert>,
+}

@@ -1,0 +1,47 @@
+//! Responders: users who were asked to help with an incident, besides those who are responsible.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
+
+use crate::access::actor::Agent;
+use crate::id::UserId;
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Responder {
+    pub user: UserId,
+    pub requested_by: Agent,
+    pub requested_at: Timestamp,
+    /// May be empty.
+    #[serde(default)]
+    pub message: Arc<str>,
+    pub reply: Reply,
+    /// When `reply` last changed.
+    pub updated_at: Timestamp,
+}
+
+/// A responder's answer to a request.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, IntoStaticStr)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum Reply {
+    Pending,
+    Joined,
+    Declined,
+    /// The request was withdrawn.
+    Cancelled,
+}
+
+impl Reply {
+    /// Whether the user is helping, or has been asked and has not declined.
+    pub fn is_active(self) -> bool {
+        matches!(self, Self::Pending | Self::Joined)
+    }
+
+    /// The API's name.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+}

@@ -1,0 +1,415 @@
+//! Reads what people write: a command, the incidents that it is for, and a note.
+//!
+//! Words that also begin ordinary sentences (`done with dinner`, `no idea`, `4 pods are down`) are commands only if they
+//! stand alone or before a punctuation mark.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::{Choice, SNOOZE_DEFAULT};
+use crate::id::IncidentNumber;
+use crate::notification::limits::BUNDLE_MAX;
+
+/// Words that change nothing: `ack it please`, `resolve incidents 3 and 4`.
+const FILLERS: [&str; 7] = ["and", "&", "for", "incident", "incidents", "it", "please"];
+/// What ends a command, or stands between its numbers.
+const MARKS: [char; 16] =
+    ['.', ',', '!', ':', ';', '-', '–', '—', '…', '\n', '。', '，', '、', '！', '：', '('];
+/// What people put around a command.
+const QUOTES: [char; 9] = ['"', '\'', '“', '”', '„', '«', '»', '*', '`'];
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Words {
+    pub choice: Choice,
+    pub target: Target,
+    /// What follows the command.
+    pub note: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Target {
+    Unnamed,
+    Incidents(BTreeSet<IncidentNumber>),
+    All,
+}
+
+impl Choice {
+    /// The digits that text messages and calls offer are PagerDuty's.
+    pub fn of_digit(digit: &str) -> Option<Self> {
+        Some(match digit.trim() {
+            "4" => Self::Acknowledge,
+            "6" => Self::Resolve,
+            "8" => Self::Escalate,
+            _ => return None,
+        })
+    }
+
+    /// Reads a command that names no incident and has no note, as on a button.
+    pub fn parse(text: &str) -> Option<Self> {
+        Words::parse(text).filter(|it| it.target == Target::Unnamed && it.note.is_none()).map(|it| it.choice)
+    }
+}
+
+impl Words {
+    pub(crate) fn of(choice: Choice) -> Self {
+        Self { choice, target: Target::Unnamed, note: None }
+    }
+
+    /// `None`: the text is empty.
+    pub(crate) fn note(text: &str) -> Option<Self> {
+        Some(text.trim()).filter(|text| !text.is_empty()).map(|text| Self::of(Choice::Note(text.into())))
+    }
+
+    /// Reads `4`, `ack all`, `#12 resolve`, `snooze 2h`, `Ack, looking into it` or `note on my way`. `None`: it does not
+    /// begin with a command, or could be read in two ways.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (mut reader, mut numbers) = (Reader(text), BTreeSet::new());
+        while let Some((number, rest)) =
+            reader.next().and_then(|it| Some((marked_number(&it.word)?, it.rest)))
+        {
+            numbers.insert(number);
+            reader = rest;
+        }
+        let first = reader.next()?;
+        if first.word == "note" {
+            return Some(Self { target: target(numbers, false)?, ..Self::note(first.rest.remainder())? });
+        }
+        let (mut choice, is_plain) = command(&first.word)?;
+        reader = first.rest;
+        let mut is_all = false;
+        if let Choice::Snooze(duration) = &mut choice {
+            while let Some(token) = reader.next().filter(|it| it.word == "all" || it.word.starts_with('#')) {
+                match marked_number(&token.word) {
+                    Some(number) => _ = numbers.insert(number),
+                    None if token.word == "all" => is_all = true,
+                    None => return None,
+                }
+                reader = token.rest;
+            }
+            (*duration, reader) = take_duration(reader)?;
+        }
+        let (names_all, rest) = take_target(reader, &mut numbers)?;
+        is_all |= names_all;
+        let note = match rest.next() {
+            None => None,
+            // `fixed?` asks.
+            Some(next) if next.word.starts_with(['?', '？']) => return None,
+            // `ack 3-5` names something.
+            Some(next)
+                if !next.follows_mark && next.word.starts_with(|c: char| c == '#' || c.is_ascii_digit()) =>
+            {
+                return None;
+            }
+            Some(next) if is_plain || next.follows_mark || !next.word.chars().any(char::is_alphanumeric) => {
+                Some(rest.remainder().to_owned())
+            }
+            Some(_) => return None,
+        };
+        // `resolve all, except the database`
+        let has_exception =
+            is_all && note.as_deref().is_some_and(|it| choice == Choice::Resolve || mentions_incident(it));
+        Some(Self { choice, target: target(numbers, is_all).filter(|_| !has_exception)?, note })
+    }
+}
+
+/// Whether a text has something like `#12`.
+pub(crate) fn mentions_incident(text: &str) -> bool {
+    text.split('#').skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+}
+
+/// With whether the word can hardly be anything else, so that a note may follow at once.
+fn command(word: &str) -> Option<(Choice, bool)> {
+    Some(match word {
+        "ack" | "acked" | "acknowledge" | "acknowledged" | "ok" | "okay" => (Choice::Acknowledge, true),
+        _ if word.chars().all(|c| matches!(c, '👍' | '👌')) => (Choice::Acknowledge, true),
+        "mine" => (Choice::Acknowledge, false),
+        "resolve" | "resolved" | "done" | "fixed" => (Choice::Resolve, false),
+        "escalate" => (Choice::Escalate, true),
+        "next" => (Choice::Escalate, false),
+        "yes" | "join" | "coming" => (Choice::Join, false),
+        "no" | "decline" => (Choice::Decline, false),
+        "snooze" => (Choice::Snooze(SNOOZE_DEFAULT), false),
+        digit => (Choice::of_digit(digit)?, false),
+    })
+}
+
+/// `None`: too many, or both.
+fn target(numbers: BTreeSet<IncidentNumber>, is_all: bool) -> Option<Target> {
+    match (numbers.len(), is_all) {
+        (0, false) => Some(Target::Unnamed),
+        (0, true) => Some(Target::All),
+        (1..=BUNDLE_MAX, _) => Some(Target::Incidents(numbers)),
+        _ => None,
+    }
+}
+
+/// Reads numbers, `all` and fillers; returns whether `all` was among them, and what follows. A sentence that begins with
+/// one of these is a note if a mark is before it (`ack, 5 minutes`), and cannot be read otherwise (`ack 5 minutes`).
+fn take_target<'a>(
+    mut reader: Reader<'a>,
+    numbers: &mut BTreeSet<IncidentNumber>,
+) -> Option<(bool, Reader<'a>)> {
+    let mut is_all = false;
+    loop {
+        // The words up to the next mark.
+        let Some(first) = reader.next() else { return Some((is_all, reader)) };
+        let (mut found, mut has_all, mut is_doubtful, mut end) = (Vec::new(), false, false, reader);
+        let (mut next, mut after_numbers) = (Some(first.clone()), reader);
+        while let Some(token) = next.take_if(|it| is_target_word(&it.word)) {
+            if let Some(number) = marked_number(&token.word).or_else(|| bare_number(&token.word)) {
+                found.push(number);
+                after_numbers = token.rest;
+            }
+            has_all |= token.word == "all";
+            is_doubtful |= token.word == "all" || bare_number(&token.word).is_some();
+            end = token.rest;
+            next = end.next().filter(|it| !it.follows_mark);
+        }
+        let is_prose = next.is_some_and(|it| it.word.chars().any(char::is_alphanumeric));
+        match (is_prose, first.follows_mark) {
+            (true, true) => return Some((is_all, reader)),
+            (true, false) if is_doubtful => return None,
+            (true, false) => {
+                numbers.extend(found);
+                return Some((is_all, after_numbers));
+            }
+            (false, _) if end == reader => return Some((is_all, reader)),
+            // A number on a line of its own may be anything, such as an extension in a signature.
+            (false, true) if first.follows_line && is_doubtful => return Some((is_all, reader)),
+            (false, _) => {
+                numbers.extend(found);
+                (is_all, reader) = (is_all || has_all, end);
+            }
+        }
+    }
+}
+
+fn is_target_word(word: &str) -> bool {
+    word == "all" || FILLERS.contains(&word) || marked_number(word).or_else(|| bare_number(word)).is_some()
+}
+
+fn marked_number(word: &str) -> Option<IncidentNumber> {
+    bare_number(word.strip_prefix('#')?)
+}
+
+fn bare_number(word: &str) -> Option<IncidentNumber> {
+    let digits = Some(word).filter(|word| word.bytes().all(|byte| byte.is_ascii_digit()))?;
+    digits.parse().ok().filter(|number| *number > 0).map(IncidentNumber::new)
+}
+
+/// Reads the duration of a snooze, if one follows: `30m`, `for 2 hours`, or minutes without a unit. `None`: it is invalid.
+fn take_duration(reader: Reader<'_>) -> Option<(Duration, Reader<'_>)> {
+    let after_for = reader.next().filter(|it| it.word == "for").map_or(reader, |it| it.rest);
+    let number = after_for.next().filter(|it| it.word.starts_with(|c: char| c.is_ascii_digit()));
+    let Some(Token { word, rest, .. }) = number else { return Some((SNOOZE_DEFAULT, reader)) };
+    let (count, unit) = word.split_at(word.find(|c: char| !c.is_ascii_digit()).unwrap_or(word.len()));
+    let (seconds, rest) = match unit {
+        // `1,5h` and `1, 5h` are not one minute and a note.
+        "" if rest.next().is_some_and(|next| next.word.starts_with(|c: char| c.is_ascii_digit())) => {
+            return None;
+        }
+        "" => rest.next().and_then(|it| Some((seconds_of(&it.word)?, it.rest))).unwrap_or((60, rest)),
+        unit => (seconds_of(unit)?, rest),
+    };
+    Some((Duration::from_secs(count.parse::<u64>().ok()?.checked_mul(seconds)?), rest))
+}
+
+fn seconds_of(unit: &str) -> Option<u64> {
+    Some(match unit {
+        "m" | "min" | "mins" | "minute" | "minutes" => 60,
+        "h" | "hr" | "hrs" | "hour" | "hours" => 3600,
+        "d" | "day" | "days" => 86_400,
+        _ => return None,
+    })
+}
+
+/// The text that is not read yet.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Reader<'a>(&'a str);
+
+#[derive(Clone)]
+struct Token<'a> {
+    /// In lower case, with plain digits and letters, and without the modifiers of emoji.
+    word: String,
+    follows_mark: bool,
+    follows_line: bool,
+    rest: Reader<'a>,
+}
+
+impl<'a> Reader<'a> {
+    /// A run of letters and digits, or one of other signs.
+    fn next(self) -> Option<Token<'a>> {
+        let text = self.0.trim_start_matches(is_gap);
+        let gap = &self.0[..self.0.len() - text.len()];
+        let is_wordy = |c: char| c.is_alphanumeric() || c == '#';
+        let mut chars = text.char_indices().peekable();
+        let (_, first) = chars.next()?;
+        let (mut end, mut last) = (text.len(), first);
+        while let Some((at, c)) = chars.next() {
+            // `1.5h`, `3-5` and `03:00` are not two numbers.
+            let is_inside = last.is_ascii_digit()
+                && matches!(c, '.' | '-' | ':')
+                && chars.peek().is_some_and(|(_, next)| next.is_ascii_digit());
+            if !is_inside && !is_invisible(c) && (is_gap(c) || c == '#' || is_wordy(c) != is_wordy(first)) {
+                end = at;
+                break;
+            }
+            last = c;
+        }
+        let word = text[..end].chars().filter(|c| !is_invisible(*c)).map(narrow).flat_map(char::to_lowercase);
+        let (follows_mark, follows_line) = (gap.contains(MARKS), gap.contains('\n'));
+        Some(Token { word: word.collect(), follows_mark, follows_line, rest: Reader(&text[end..]) })
+    }
+
+    fn remainder(self) -> &'a str {
+        self.0.trim_start_matches(|c| c != '(' && !QUOTES.contains(&c) && is_gap(c)).trim_end()
+    }
+}
+
+fn is_gap(c: char) -> bool {
+    c.is_whitespace() || MARKS.contains(&c) || QUOTES.contains(&c) || is_invisible(c)
+}
+
+/// Skin tones, variation selectors, the frame of a key, joiners, and marks of direction or byte order.
+fn is_invisible(c: char) -> bool {
+    matches!(c, '\u{1f3fb}'..='\u{1f3ff}' | '\u{fe00}'..='\u{fe0f}' | '\u{20e3}' | '\u{200b}'..='\u{200f}' | '\u{feff}')
+}
+
+/// Keyboards for Chinese and Japanese write wide letters and digits.
+fn narrow(c: char) -> char {
+    if ('\u{ff01}'..='\u{ff5e}').contains(&c) {
+        char::from_u32(u32::from(c) - 0xfee0).unwrap_or(c)
+    } else {
+        c
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// `choice`, then `#N` for each incident or `all`, then `| note`.
+    fn read(text: &str) -> String {
+        let Some(Words { choice, target, note }) = Words::parse(text) else { return "?".to_owned() };
+        let target = match target {
+            Target::Unnamed => String::new(),
+            Target::All => " all".to_owned(),
+            Target::Incidents(numbers) => numbers.iter().map(|number| format!(" #{number}")).collect(),
+        };
+        format!("{choice:?}{target}{}", note.map(|note| format!(" | {note}")).unwrap_or_default())
+    }
+
+    #[test]
+    fn people_answer_in_many_ways() {
+        for (text, expected) in [
+            ("4", "Acknowledge"),
+            (" Ack ", "Acknowledge"),
+            ("OK!", "Acknowledge"),
+            ("\"ack\"", "Acknowledge"),
+            ("\u{feff}ＡＣＫ。", "Acknowledge"),
+            ("４", "Acknowledge"),
+            ("4\u{fe0f}\u{20e3}", "Acknowledge"),
+            ("👍🏽", "Acknowledge"),
+            ("👍\u{fe0f}👍", "Acknowledge"),
+            ("👍🏿 on it", "Acknowledge | on it"),
+            ("ack👍", "Acknowledge | 👍"),
+            ("ack it please", "Acknowledge"),
+            ("ack 7, 8", "Acknowledge #7 #8"),
+            ("ack 7,8", "Acknowledge #7 #8"),
+            ("ack#7", "Acknowledge #7"),
+            ("4 #12", "Acknowledge #12"),
+            ("#12 resolve", "Resolve #12"),
+            ("#12: ack", "Acknowledge #12"),
+            ("6", "Resolve"),
+            ("6 2", "Resolve #2"),
+            ("ack all", "Acknowledge all"),
+            ("Ack all, on my way", "Acknowledge all | on my way"),
+            ("Resolve incidents 3 and 4.", "Resolve #3 #4"),
+            ("Ack, looking into it", "Acknowledge | looking into it"),
+            ("ack - on it", "Acknowledge | on it"),
+            ("ack thanks", "Acknowledge | thanks"),
+            ("ack it is the disk", "Acknowledge | it is the disk"),
+            ("ack, 5 minutes", "Acknowledge | 5 minutes"),
+            ("ack #7 looking", "Acknowledge #7 | looking"),
+            ("ack 7: looking", "Acknowledge #7 | looking"),
+            ("ack\n4711", "Acknowledge | 4711"),
+            ("resolve\nit was DNS", "Resolve | it was DNS"),
+            ("resolved, all good", "Resolve | all good"),
+            ("Fixed (restarted it)", "Resolve | (restarted it)"),
+            ("escalate I am driving", "Escalate | I am driving"),
+            ("yes", "Join"),
+            ("No", "Decline"),
+            ("snooze", "Snooze(3600s)"),
+            ("Snooze 30m #7", "Snooze(1800s) #7"),
+            ("snooze #7 30m", "Snooze(1800s) #7"),
+            ("snooze all for 2h", "Snooze(7200s) all"),
+            ("snooze 2 hours", "Snooze(7200s)"),
+            ("snooze for 90 minutes, please", "Snooze(5400s)"),
+            ("snooze 45", "Snooze(2700s)"),
+            ("note on my way", "Note(\"on my way\")"),
+            ("#3 note: it is DNS", "Note(\"it is DNS\") #3"),
+        ] {
+            assert_eq!(read(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn what_can_be_read_in_two_ways_is_not_understood() {
+        for text in [
+            "",
+            "5",
+            "help",
+            "note",
+            "I am out of office",
+            "do not resolve",
+            "done with dinner, looking now",
+            "resolve it tomorrow",
+            "resolve 3 pods restarted",
+            "resolve 3-5",
+            "resolve all but #3",
+            "resolve all, except #3",
+            "fixed?",
+            "ok?",
+            "no idea",
+            "4 pods are down",
+            "6:30 at the latest",
+            "ack 5 minutes",
+            "ack 3-5",
+            "👎",
+            "snooze 5 times",
+            "snooze 5x",
+            "snooze 1.5h",
+            "snooze 1,5h",
+            "snooze 1, 5h",
+            "snooze until 8",
+            "snooze 99999999999999999999d",
+        ] {
+            assert_eq!(read(text), "?", "{text}");
+        }
+    }
+
+    #[test]
+    fn a_long_text_needs_no_stack() {
+        assert_eq!(read(&"#1 ".repeat(8_000)), "?");
+        assert_eq!(read(&format!("{}ack", "#1 ".repeat(8_000))), "Acknowledge #1");
+        assert_eq!(read(&format!("ack {}", (1..8_000).map(|n| format!("#{n} ")).collect::<String>())), "?");
+    }
+
+    proptest! {
+        #[test]
+        fn any_text_is_read_and_only_its_own_words_resolve(
+            text in r"((ack|resolve|snooze|note|all|for|6|#?[0-9]{1,21}|👍🏽|\PC{0,3})[ ,.\n?#:-]{0,2}){0,8}",
+        ) {
+            let words = Words::parse(&text);
+            let plain: String = text.chars().map(narrow).collect();
+            if words.as_ref().is_some_and(|it| it.choice == Choice::Resolve) {
+                prop_assert!(plain.contains("resolve") || plain.contains('6'));
+            }
+            if let Some(note) = words.and_then(|it| it.note) {
+                prop_assert!(!note.is_empty() && text.contains(&note));
+            }
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Notifications: why they are sent, who receives them, and how people reply.
+
+pub mod answer;
+pub mod endpoint;
+pub mod forward;
+pub mod id;
+pub mod limits;
+pub mod notice;
+pub mod page;
+pub mod purpose;
+pub mod recipient;
+pub mod team_channel;
+pub mod webhook;

@@ -1,0 +1,92 @@
+//! A page to one user, and the steps in which it tries their contact methods.
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::purpose::Purpose;
+use crate::id::{
+    ContactMethodId, IncidentNumber, NotificationRuleId, PageSourceId, RecipientId, zero_if_none,
+};
+use crate::incident::PageId;
+use crate::object::sealed::Sealed;
+use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
+
+/// See [`Fact::UserPaged`].
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct UserPaged {
+    pub page: PageId,
+    /// `None`: a test, or a message about a shift.
+    #[serde(with = "zero_if_none")]
+    pub number: Option<IncidentNumber>,
+    /// Notifications are bundled during an alert storm, except for a source's first page.
+    #[serde(rename = "service")]
+    pub source: PageSourceId,
+    #[serde(rename = "user")]
+    pub recipient: RecipientId,
+    pub urgency: Urgency,
+    #[serde(default, skip_serializing_if = "Purpose::is_triggered")]
+    pub purpose: Purpose,
+    pub at: Timestamp,
+    /// Whether an earlier message with an unknown outcome may have reached the user already.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_repeat: bool,
+    /// Planned notifications, by due time.
+    pub steps: Vec<PageStep>,
+    /// The user's other contact methods, used at once when the outcome of a message is unknown.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spare: Vec<PageContact>,
+}
+
+/// One planned notification of a page.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct PageStep {
+    /// The user's notification rule; `None`: there is none for this urgency, so the first contact method is used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule: Option<NotificationRuleId>,
+    pub due: Timestamp,
+    pub contact: PageContact,
+}
+
+/// A contact method, as a page carries it.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct PageContact {
+    pub id: ContactMethodId,
+    pub channel: Channel,
+    pub address: Sealed,
+    /// A webhook's secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<Sealed>,
+    /// Only for a former phone number, whose contact method no longer has it. From format 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub country_code: Option<u16>,
+}
+
+pub(crate) fn usable_methods(user: &User) -> impl Iterator<Item = &ContactMethod> {
+    user.contact_methods.iter().filter(|method| !method.is_oversized())
+}
+
+/// Steps of a page at `now`, by due time: the user's rules for this urgency, or else the first contact method at once.
+pub fn page_steps(user: &User, urgency: Urgency, now: Timestamp) -> Vec<PageStep> {
+    let step = |rule: &NotificationRule| {
+        let contact = page_contact(usable_methods(user).find(|method| method.id == rule.contact_method)?);
+        Some(PageStep { rule: Some(rule.id), due: now.plus(rule.delay), contact })
+    };
+    let rules = user.rules_for(Occasion::Page, urgency);
+    let mut steps: Vec<_> = rules.filter_map(step).collect();
+    steps.sort_by_key(|step| step.due);
+    if steps.is_empty() {
+        let first = usable_methods(user).next();
+        steps.extend(first.map(|method| PageStep { rule: None, due: now, contact: page_contact(method) }));
+    }
+    steps
+}
+
+pub(crate) fn page_contact(method: &ContactMethod) -> PageContact {
+    PageContact {
+        id: method.id,
+        channel: method.channel,
+        address: method.address.clone(),
+        secret: method.secret.clone(),
+        country_code: None,
+    }
+}

@@ -1,0 +1,60 @@
+//! Team channels: chat rooms and mailing lists in which levels of escalation policies post. Nobody is known to read them,
+//! so a post never counts as reaching somebody.
+
+use std::sync::Arc;
+
+use pd_base::fields::is_default;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::endpoint::Endpoint;
+use crate::id::{ObjectId, ScheduleId};
+use crate::object::{Object, object_fields};
+use crate::user::ContactHealth;
+use crate::user::channel::Channel;
+
+pub(crate) const COUNT_MAX: usize = 2_000;
+pub(crate) const NAME_MAX: usize = 100;
+pub(crate) const HANDOFFS_MAX: usize = 50;
+/// So that the posts for the handoffs of one decision fit into a journal entry.
+pub(crate) const ANNOUNCERS_MAX: usize = 5;
+
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct TeamChannel {
+    pub id: ObjectId,
+    /// Unique, because policies in files refer to it.
+    pub name: Arc<str>,
+    /// Never changes: posts that wait are queued by it.
+    pub channel: Channel,
+    #[serde(flatten)]
+    pub endpoint: Endpoint,
+    /// The schedules whose handoffs are announced here. From format 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub handoffs: Vec<ScheduleId>,
+    /// Ignored in requests.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub health: ContactHealth,
+    pub created_at: Timestamp,
+}
+
+impl TeamChannel {
+    /// The channel with this name, if teams can have it.
+    ///
+    /// # Errors
+    /// Lists those that they can have.
+    pub fn channel_named(name: &str) -> Result<Channel, String> {
+        let all = || Channel::of_users().filter(|channel| channel.spec().for_teams);
+        all().find(|channel| channel.name().eq_ignore_ascii_case(name.trim())).ok_or_else(|| {
+            format!("`{name}` is not one of {}", all().map(Channel::name).collect::<Vec<_>>().join(", "))
+        })
+    }
+}
+
+impl Object for TeamChannel {
+    object_fields!(Kind::TeamChannel, id: ObjectId, name: name);
+
+    fn references(&self) -> Vec<ObjectId> {
+        self.handoffs.iter().map(|id| id.object_id()).collect()
+    }
+}

@@ -1,0 +1,160 @@
+//! A table of configuration objects, indexed by ID, name, age, unique key and references.
+//!
+//! All changes go through [`Table`], so the indexes stay consistent. A search by name or by reference takes time in
+//! proportion to its matches, not to the number of objects.
+
+use std::collections::BTreeSet;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+use pd_base::time::Timestamp;
+
+use super::{Object, fold_name};
+use crate::id::ObjectId;
+
+/// Objects by id. Dereferences to the map.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Table<T: Object> {
+    pub(crate) objects: OrdMap<T::Id, Arc<T>>,
+    indices: Indices,
+}
+
+/// Holds untyped ids, so that its sets are compiled once instead of once per kind of object.
+#[derive(Clone, Default, PartialEq, Debug)]
+struct Indices {
+    /// By name, regardless of case and surrounding spaces.
+    names: OrdSet<(Arc<str>, ObjectId)>,
+    ages: OrdSet<(Timestamp, ObjectId)>,
+    unique_keys: OrdSet<(Arc<str>, ObjectId)>,
+    /// Each referenced object, with the object that refers to it.
+    referrers: OrdSet<(ObjectId, ObjectId)>,
+}
+
+impl Indices {
+    fn update(&mut self, id: ObjectId, old: Option<ObjectKeys>, new: Option<ObjectKeys>) {
+        if old == new {
+            return;
+        }
+        if let Some(ObjectKeys { name, created_at, unique_key, references }) = old {
+            self.names.remove(&(name, id));
+            self.ages.remove(&(created_at, id));
+            if let Some(key) = unique_key {
+                self.unique_keys.remove(&(key, id));
+            }
+            for other in references {
+                self.referrers.remove(&(other, id));
+            }
+        }
+        if let Some(ObjectKeys { name, created_at, unique_key, references }) = new {
+            self.names.insert((name, id));
+            self.ages.insert((created_at, id));
+            self.unique_keys.extend(unique_key.map(|key| (key, id)));
+            self.referrers.extend(references.into_iter().map(|other| (other, id)));
+        }
+    }
+}
+
+/// An object's entries in the indices.
+#[derive(PartialEq)]
+struct ObjectKeys {
+    name: Arc<str>,
+    created_at: Timestamp,
+    unique_key: Option<Arc<str>>,
+    references: BTreeSet<ObjectId>,
+}
+
+impl ObjectKeys {
+    fn of(object: &impl Object) -> Self {
+        Self {
+            name: fold_name(object.name()).into(),
+            created_at: object.created_at(),
+            unique_key: object.unique_key().cloned(),
+            references: object.references().into_iter().collect(),
+        }
+    }
+}
+
+impl<T: Object> Table<T> {
+    /// Inserts or replaces an object; returns the old one.
+    pub fn insert(&mut self, object: Arc<T>) -> Option<Arc<T>> {
+        let (id, new) = (object.id(), ObjectKeys::of(&*object));
+        let old = self.objects.insert(id, object);
+        self.indices.update(id.into(), old.as_ref().map(|old| ObjectKeys::of(&**old)), Some(new));
+        old
+    }
+
+    pub fn remove(&mut self, id: &T::Id) -> Option<Arc<T>> {
+        let old = self.objects.remove(id)?;
+        self.indices.update((*id).into(), Some(ObjectKeys::of(&*old)), None);
+        Some(old)
+    }
+
+    /// Changes an object, if it exists.
+    pub fn change<R>(&mut self, id: &T::Id, change: impl FnOnce(&mut T) -> R) -> Option<R> {
+        let object = Arc::make_mut(self.objects.get_mut(id)?);
+        let old = ObjectKeys::of(object);
+        let result = change(object);
+        let new = ObjectKeys::of(object);
+        self.indices.update((*id).into(), Some(old), Some(new));
+        Some(result)
+    }
+
+    /// Objects with this name, regardless of case and surrounding spaces, by id.
+    pub fn with_name(&self, name: &str) -> impl Iterator<Item = &Arc<T>> {
+        self.lookup(&self.indices.names, fold_name(name).into())
+    }
+
+    pub fn with_unique_key(&self, key: &str) -> Option<&Arc<T>> {
+        self.lookup(&self.indices.unique_keys, key.into()).next()
+    }
+
+    /// Objects that refer to this one, by id.
+    pub fn referrers(&self, object: impl Into<ObjectId>) -> impl Iterator<Item = &Arc<T>> {
+        self.lookup(&self.indices.referrers, object.into())
+    }
+
+    /// All ids, by name regardless of case, then by id.
+    pub fn by_name(&self) -> impl DoubleEndedIterator<Item = T::Id> {
+        self.indices.names.iter().map(|(_, id)| T::Id::from(*id))
+    }
+
+    /// All ids, oldest first.
+    pub fn by_age(&self) -> impl DoubleEndedIterator<Item = T::Id> {
+        self.indices.ages.iter().map(|(_, id)| T::Id::from(*id))
+    }
+
+    fn lookup<'a, A: Ord + Clone + 'a>(
+        &'a self,
+        index: &'a OrdSet<(A, ObjectId)>,
+        key: A,
+    ) -> impl Iterator<Item = &'a Arc<T>> + use<'a, A, T> {
+        let from = index.range((key.clone(), ObjectId::FIRST)..);
+        from.take_while(move |(known, _)| *known == key)
+            .filter_map(|(_, id)| self.objects.get(&T::Id::from(*id)))
+    }
+}
+
+impl<T: Object> Default for Table<T> {
+    fn default() -> Self {
+        Self { objects: OrdMap::new(), indices: Indices::default() }
+    }
+}
+
+impl<T: Object> Deref for Table<T> {
+    type Target = OrdMap<T::Id, Arc<T>>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.objects
+    }
+}
+
+impl<T: Object> FromIterator<Arc<T>> for Table<T> {
+    fn from_iter<I: IntoIterator<Item = Arc<T>>>(objects: I) -> Self {
+        let mut table = Self::default();
+        for object in objects {
+            table.insert(object);
+        }
+        table
+    }
+}

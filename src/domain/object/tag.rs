@@ -1,0 +1,54 @@
+//! Tags: labels on users, teams and escalation policies. They affect neither paging nor permissions.
+
+use std::sync::Arc;
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::{Object, object_fields};
+use crate::id::ObjectId;
+
+/// The kinds of objects that can have tags.
+pub const TAGGABLE: [Kind; 3] = [Kind::User, Kind::Team, Kind::Policy];
+
+pub(crate) const COUNT_MAX: usize = 5_000;
+pub(crate) const LABEL_CHARS_MAX: usize = 191;
+pub(crate) const ENTITIES_MAX: usize = 1_000;
+pub(crate) const TAGS_PER_ENTITY_MAX: usize = 50;
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Tag {
+    pub id: ObjectId,
+    /// Unique, ignoring case.
+    pub label: Arc<str>,
+    /// The objects that have this tag, sorted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub entities: Vec<ObjectId>,
+    pub created_at: Timestamp,
+}
+
+/// Adds and removes tags of one user, team or escalation policy.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct TagChange {
+    pub entity: ObjectId,
+    pub add: Vec<ObjectId>,
+    /// Tags to add by label. Missing ones are created.
+    pub add_labels: Vec<Arc<str>>,
+    pub remove: Vec<ObjectId>,
+}
+
+impl Tag {
+    /// The start of a request. The ID and the time are set when the command is decided.
+    pub fn labeled(label: &str) -> Self {
+        Self { id: ObjectId::FIRST, label: label.into(), entities: Vec::new(), created_at: Timestamp::EPOCH }
+    }
+}
+
+impl Object for Tag {
+    object_fields!(Kind::Tag, id: ObjectId, name: label);
+
+    fn references(&self) -> Vec<ObjectId> {
+        self.entities.clone()
+    }
+}

@@ -1,0 +1,115 @@
+//! Escalation policies: whom to page, and in which order.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use strum::VariantArray;
+
+use crate::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, TeamId, UserId};
+use crate::object::{Object, object_fields};
+
+/// An ordered list of levels.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct EscalationPolicy {
+    pub id: PolicyId,
+    /// Unique, at most 255 characters.
+    pub name: Arc<str>,
+    pub description: Option<Arc<str>>,
+    /// Number of times that all levels are repeated after the first round; at most 9.
+    pub num_loops: u8,
+    /// Announce hand-offs even if no service uses the policy (`always`).
+    pub hand_off_always: bool,
+    /// 1 to 20 levels.
+    pub rules: Vec<EscalationRule>,
+    pub created_at: Timestamp,
+}
+
+impl Object for EscalationPolicy {
+    object_fields!(Kind::Policy, id: PolicyId, name: name);
+
+    fn references(&self) -> Vec<ObjectId> {
+        let target = |target: &Target| match target {
+            Target::User(id) => id.object_id(),
+            Target::Schedule(id) => id.object_id(),
+            Target::Team(id) => id.object_id(),
+        };
+        let channels = self.rules.iter().flat_map(|rule| &rule.channels).copied();
+        self.rules.iter().flat_map(|rule| &rule.targets).map(target).chain(channels).collect()
+    }
+}
+
+/// A level of a policy.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct EscalationRule {
+    pub id: EscalationRuleId,
+    /// Time to wait for an acknowledgement before the next level is paged.
+    pub delay: Duration,
+    /// 1 to 10.
+    pub targets: Vec<Target>,
+    /// Which of the targets are paged.
+    #[serde(default, skip_serializing_if = "Strategy::is_default")]
+    pub strategy: Strategy,
+    /// Team channels in which it posts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub channels: Vec<ObjectId>,
+}
+
+/// Which of a level's targets are paged.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, VariantArray)]
+#[serde(rename_all = "snake_case")]
+pub enum Strategy {
+    /// All of them at once.
+    #[default]
+    AssignToEveryone,
+    /// One of them, each time the next. Targets without a reachable user are skipped.
+    RoundRobin,
+}
+
+impl Strategy {
+    /// As PagerDuty spells it.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::AssignToEveryone => "assign_to_everyone",
+            Self::RoundRobin => "round_robin",
+        }
+    }
+
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// Whom a level pages.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Target {
+    User(UserId),
+    /// Whoever is on call in this schedule at that moment.
+    Schedule(ScheduleId),
+    /// The team's responders at that moment. From format 7.
+    Team(TeamId),
+}
+
+impl Target {
+    pub fn is_team(&self) -> bool {
+        matches!(self, Self::Team(_))
+    }
+
+    pub fn schedule(&self) -> Option<ScheduleId> {
+        match self {
+            Self::Schedule(id) => Some(*id),
+            Self::User(_) | Self::Team(_) => None,
+        }
+    }
+}
+
+/// A [`Target`] after each team has been replaced by its responders.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DirectTarget {
+    User(UserId),
+    Schedule(ScheduleId),
+}

@@ -1,0 +1,136 @@
+//! What a credential allows, and what is revoked with it.
+
+pub mod destinations;
+pub mod revocation;
+
+use std::time::Duration;
+
+use pd_base::access::Access;
+use pd_base::time::Timestamp;
+
+use crate::access::sign_in::{Identity, SignIns};
+use crate::access::token::{SESSION_IDLE_MAX, Scope, Token};
+use crate::id::UserId;
+use crate::state::State;
+use crate::user::{Role, User};
+
+/// A token that expires sooner cannot replace an administrator's last one: it could expire during a holiday.
+pub(crate) const ADMIN_TOKEN_LIFETIME_MIN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+impl Token {
+    /// The token's access with its user's current role: see [`access_as`](Self::access_as).
+    pub fn access(&self, state: &State) -> Access {
+        let user = self.user.and_then(|id| state.users.get(&id));
+        self.access_as(user.map(|user| &**user))
+    }
+
+    /// The least of what the token's scope, its own role and its user's role allow. A token without a role (the first
+    /// one, and those issued before tokens had roles) has its user's access; one without a user is limited by its
+    /// scope.
+    pub fn access_as(&self, user: Option<&User>) -> Access {
+        let by_scope = match self.scope {
+            Scope::Full => Access::Administer,
+            Scope::Read | Scope::Agent => Access::Observe,
+        };
+        let by_role = match self.role.map(Role::access) {
+            None => Access::Administer,
+            // Whoever finds a lost read-only token must not be able to redirect its user's pages.
+            Some(Access::ManageSelf) => Access::Observe,
+            Some(access) => access,
+        };
+        let by_user = match (self.user, user) {
+            (None, _) => Access::Administer,
+            (Some(_), Some(user)) => user.role.access(),
+            (Some(_), None) => Access::Observe,
+        };
+        by_scope.min(by_role).min(by_user)
+    }
+}
+
+/// An owner or admin whose tokens can administer.
+#[derive(Clone, Copy, Debug)]
+pub struct Administrator<'a> {
+    pub user: &'a User,
+    /// When the last of these tokens expires; [`Timestamp::MAX`]: never.
+    pub until: Timestamp,
+}
+
+/// The owner or admin whose tokens stay valid longest; `None`: no user can administer. Account tokens do not count:
+/// they belong to programs. Nor do sessions, which end by themselves.
+pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator<'_>> {
+    let administrators = state.tokens.values().filter(|token| token.session.is_none()).filter_map(|token| {
+        let user = state.users.get(&token.user?)?;
+        let until = token.expires_at.unwrap_or(Timestamp::MAX);
+        let works = until > now && token.access_as(Some(user)) == Access::Administer;
+        works.then_some(Administrator { user, until })
+    });
+    administrators.max_by_key(|it| it.until)
+}
+
+impl Token {
+    /// As far as the state knows: up to an hour too early.
+    pub fn last_use(&self, state: &State) -> Timestamp {
+        state.ledger.token_uses.get(&self.id).map_or(self.created_at, |at| self.created_at.max(*at))
+    }
+
+    /// Unless it is used before; `None`: never.
+    pub fn ends_at(&self, state: &State) -> Option<Timestamp> {
+        let idle_until = self.session.map(|_| self.last_use(state).plus(SESSION_IDLE_MAX));
+        self.expires_at.into_iter().chain(idle_until).min()
+    }
+
+    pub fn is_valid(&self, state: &State, now: Timestamp) -> bool {
+        self.ends_at(state).is_none_or(|at| now < at)
+    }
+}
+
+impl Identity {
+    /// The existing user who is linked to this account.
+    pub fn linked_user(&self, state: &State) -> Option<UserId> {
+        let is_linked = |known: &SignIns| known.deleted_email.is_none() && self.is_linked_in(known);
+        state.sign_ins.iter().find(|(_, known)| is_linked(known)).map(|(user, _)| *user)
+    }
+
+    /// The user who becomes an observer if this account is in none of the configured groups. Groups never change an owner.
+    pub fn user_to_demote(&self, state: &State) -> Option<UserId> {
+        let user = state.users.get(&self.linked_user(state)?)?;
+        (user.role != Role::Owner && user.role.access() > Access::ManageSelf).then_some(user.id)
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use super::Access::{Administer, Configure, ManageSelf, Observe, Respond};
+    use super::*;
+    use crate::decide::tests::world::World;
+
+    #[test]
+    fn a_token_may_do_no_more_than_its_scope_its_role_and_its_user() {
+        let world = World::new();
+        let mut user = (*world.state.users[&world.user("ann")]).clone();
+        let mut token = (**world.state.tokens.values().next().unwrap()).clone();
+        for (of_user, of_token, scope, expected) in [
+            // The first token has no role, and has its user's access.
+            (Some(Role::Owner), None, Scope::Full, Administer),
+            (Some(Role::User), None, Scope::Full, Configure),
+            (Some(Role::Observer), None, Scope::Full, ManageSelf),
+            (Some(Role::RestrictedAccess), None, Scope::Full, ManageSelf),
+            (Some(Role::Owner), None, Scope::Read, Observe),
+            (Some(Role::LimitedUser), Some(Role::Owner), Scope::Full, Respond),
+            (Some(Role::Admin), Some(Role::LimitedUser), Scope::Full, Respond),
+            // A token with a read-only role only reads.
+            (Some(Role::Admin), Some(Role::Observer), Scope::Full, Observe),
+            (Some(Role::Observer), Some(Role::Observer), Scope::Full, Observe),
+            // Account tokens are not limited by a user's role.
+            (None, None, Scope::Full, Administer),
+            (None, None, Scope::Read, Observe),
+            (None, Some(Role::User), Scope::Full, Configure),
+        ] {
+            (token.user, token.role, token.scope) = (of_user.map(|_| user.id), of_token, scope);
+            user.role = of_user.unwrap_or(user.role);
+            let found = token.access_as(of_user.map(|_| &user));
+            assert_eq!(found, expected, "{of_user:?} {of_token:?} {scope:?}");
+        }
+    }
+}

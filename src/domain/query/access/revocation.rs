@@ -1,0 +1,104 @@
+//! What is revoked when a user loses a device or leaves, and what is kept. The rules execute these plans, and the API
+//! shows them.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+
+use crate::access::Access;
+use crate::access::credential::Origin;
+use crate::access::sign_in::Code;
+use crate::access::token::Token;
+use crate::id::{TokenId, UserId};
+use crate::on_call::schedule::{Feed, FeedScope};
+use crate::state::State;
+use crate::user::User;
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Revocation {
+    /// Sessions are revoked together with their push subscriptions.
+    pub tokens: Vec<Arc<Token>>,
+    /// Unused codes, invitations and CLI authorizations, with the user whom they would sign in.
+    pub codes: Vec<(UserId, Code)>,
+    pub feeds: Vec<Arc<Feed>>,
+    /// The user has seen their secrets, but automation or other people may rely on them.
+    pub kept_tokens: Vec<Arc<Token>>,
+    pub kept_feeds: Vec<Arc<Feed>>,
+}
+
+impl Revocation {
+    /// Nobody knows which session the lost device has, so all are revoked except `current`, which asks for this.
+    pub fn for_lost_device(state: &State, user: &User, current: Option<TokenId>, now: Timestamp) -> Self {
+        let mut plan = Self { codes: unused_codes(state, user.id, now), ..Self::default() };
+        for token in state.tokens.values() {
+            let is_own = token.user == Some(user.id);
+            if is_own && token.session.is_some() && Some(token.id) != current {
+                plan.tokens.push(Arc::clone(token));
+            } else if (is_own || derives_from(state, token.origin, user.id)) && token.is_valid(state, now) {
+                plan.kept_tokens.push(Arc::clone(token));
+            }
+        }
+        for feed in state.feeds.values() {
+            let is_from_revoked_session =
+                feed.origin.is_some_and(|origin| plan.tokens.iter().any(|token| token.id == origin.token));
+            if feed.of == FeedScope::User(user.id) || is_from_revoked_session {
+                plan.feeds.push(Arc::clone(feed));
+            } else if derives_from(state, feed.origin, user.id) {
+                plan.kept_feeds.push(Arc::clone(feed));
+            }
+        }
+        plan
+    }
+
+    /// Credentials without a recorded origin are listed as kept if the user's role could have created them.
+    pub fn for_offboarding(state: &State, user: &User, now: Timestamp) -> Self {
+        let mut plan = Self { codes: unused_codes(state, user.id, now), ..Self::default() };
+        let access = user.role.access();
+        for token in state.tokens.values() {
+            let may_have_created =
+                token.origin.is_none() && token.user.is_none() && access == Access::Administer;
+            if token.user == Some(user.id) {
+                plan.tokens.push(Arc::clone(token));
+            } else if (derives_from(state, token.origin, user.id) || may_have_created)
+                && token.is_valid(state, now)
+            {
+                plan.kept_tokens.push(Arc::clone(token));
+            }
+        }
+        for feed in state.feeds.values() {
+            let is_personal = matches!(feed.of, FeedScope::User(_));
+            if feed.of == FeedScope::User(user.id) || is_created_by(feed.origin, user.id) {
+                plan.feeds.push(Arc::clone(feed));
+            } else if derives_from(state, feed.origin, user.id)
+                || (feed.origin.is_none() && !is_personal && access >= Access::Configure)
+            {
+                plan.kept_feeds.push(Arc::clone(feed));
+            }
+        }
+        plan
+    }
+}
+
+fn is_created_by(origin: Option<Origin>, user: UserId) -> bool {
+    origin.is_some_and(|origin| origin.user == Some(user))
+}
+
+/// Also through account tokens, which automation may have used.
+fn derives_from(state: &State, origin: Option<Origin>, user: UserId) -> bool {
+    // Each token is older than those it created, so the chain ends.
+    let mut chain = std::iter::successors(origin, |origin| state.tokens.get(&origin.token)?.origin);
+    chain.find_map(|origin| origin.user) == Some(user)
+}
+
+/// The user's own codes, and those that the user created for others.
+fn unused_codes(state: &State, user: UserId, now: Timestamp) -> Vec<(UserId, Code)> {
+    let mut found = Vec::new();
+    for (owner, known) in &state.sign_ins {
+        for code in known.codes.iter().filter(|code| code.is_pending(now)) {
+            if *owner == user || is_created_by(code.origin, user) {
+                found.push((*owner, *code));
+            }
+        }
+    }
+    found
+}

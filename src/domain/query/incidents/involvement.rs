@@ -1,0 +1,99 @@
+//! Which incidents are a user's own: the one definition of "mine".
+
+use std::collections::BTreeMap;
+
+use pd_base::time::Timestamp;
+use strum::IntoStaticStr;
+
+use crate::id::{PolicyId, UserId};
+use crate::incident::responder::Reply;
+use crate::incident::{Incident, LogEntry};
+use crate::state::State;
+
+/// Why an open incident is a user's. If several apply, the first one counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+pub enum Involvement {
+    Leading,
+    Assigned,
+    /// The user accepted a responder request, or acknowledged without being assigned.
+    Responding,
+    /// The user has not replied to a responder request yet.
+    Requested,
+    /// It was already open when the user's current shift began.
+    HandedOver,
+}
+
+impl Involvement {
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+}
+
+impl Incident {
+    /// Everyone whom the incident itself names, possibly more than once. Empty once it is resolved.
+    pub fn involved_users(&self) -> impl Iterator<Item = (UserId, Involvement)> {
+        let lead = self.lead.map(|user| (user, Involvement::Leading));
+        let assigned = self.assignments.iter().map(|assignment| (assignment.user, Involvement::Assigned));
+        let acknowledgers =
+            self.acknowledgements.iter().filter_map(|acknowledgement| acknowledgement.by.user());
+        let responders = self.responders.iter().filter_map(|responder| match responder.reply {
+            Reply::Joined => Some((responder.user, Involvement::Responding)),
+            Reply::Pending => Some((responder.user, Involvement::Requested)),
+            Reply::Declined | Reply::Cancelled => None,
+        });
+        let all =
+            lead.into_iter().chain(assigned).chain(acknowledgers.map(|user| (user, Involvement::Responding)));
+        all.chain(responders).filter(|_| self.is_open())
+    }
+
+    /// Everyone who was ever paged for it, led it, joined it, acknowledged it or resolved it, possibly more than once.
+    pub fn participants(&self) -> impl Iterator<Item = UserId> {
+        let named = self.timeline.iter().flat_map(LogEntry::users);
+        let joined = self.responders.iter().filter(|responder| responder.reply == Reply::Joined);
+        named
+            .filter_map(|(user, was_responsible)| was_responsible.then_some(user))
+            .chain(self.assignments.iter().map(|assignment| assignment.user))
+            .chain(joined.map(|responder| responder.user))
+    }
+}
+
+/// Tells which incidents are one user's at one time.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct OwnIncidents {
+    user: UserId,
+    /// When the user's current shift began, for each policy that it serves.
+    shift_starts: BTreeMap<PolicyId, Timestamp>,
+}
+
+impl OwnIncidents {
+    pub fn new(state: &State, user: UserId, now: Timestamp) -> Self {
+        let mut shift_starts = BTreeMap::new();
+        for schedule in state.schedules.referrers(user) {
+            let shift = state.resolve_schedule(schedule).shift(now);
+            let Some(shift) = shift.filter(|shift| shift.on_call.user == user) else { continue };
+            for policy in state.policies.referrers(schedule.id) {
+                let start = shift_starts.entry(policy.id).or_insert(shift.span.start);
+                *start = shift.span.start.max(*start);
+            }
+        }
+        Self { user, shift_starts }
+    }
+
+    /// `None` if the incident is resolved, or is not the user's.
+    pub fn involvement(&self, incident: &Incident) -> Option<Involvement> {
+        let own = incident.involved_users().filter(|(user, _)| *user == self.user);
+        own.map(|(_, involvement)| involvement).min().or_else(|| {
+            let shift_start = self.shift_starts.get(&incident.policy)?;
+            (incident.is_open() && incident.created_at < *shift_start).then_some(Involvement::HandedOver)
+        })
+    }
+
+    /// Whether the incident is the user's, or is resolved and the user took part in it.
+    pub fn includes(&self, incident: &Incident) -> bool {
+        if incident.is_open() {
+            return self.involvement(incident).is_some();
+        }
+        incident.participants().any(|user| user == self.user)
+    }
+}

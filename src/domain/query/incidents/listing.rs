@@ -1,0 +1,148 @@
+//! Lists of incidents: their order, and which incidents of the state are in one.
+
+use std::cmp::Ordering;
+
+use pd_base::time::Timestamp;
+
+use crate::event::DedupKey;
+use crate::id::{IncidentNumber, PriorityId, ServiceId, UserId};
+use crate::incident::{Incident, Status};
+use crate::query::incidents::involvement::OwnIncidents;
+use crate::state::State;
+use crate::user::Urgency;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum SortBy {
+    /// This is also the order of creation.
+    #[default]
+    Number,
+    /// Then by number.
+    ResolvedAt,
+    /// Then by number.
+    Urgency,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Sort {
+    pub by: SortBy,
+    /// Largest first.
+    pub descending: bool,
+    /// What decides between equals, and whether the largest come first.
+    pub then: Option<(SortBy, bool)>,
+}
+
+impl Sort {
+    /// Rows with different numbers are never equal.
+    #[inline]
+    pub fn compare(self, a: &Row, b: &Row) -> Ordering {
+        let by = |(by, descending): (SortBy, bool)| {
+            let order = match by {
+                SortBy::Number => a.number.cmp(&b.number),
+                SortBy::ResolvedAt => a.resolved_at.cmp(&b.resolved_at),
+                SortBy::Urgency => a.urgency.cmp(&b.urgency),
+            };
+            if descending { order.reverse() } else { order }
+        };
+        by((self.by, self.descending))
+            .then_with(|| self.then.map_or(Ordering::Equal, by))
+            .then_with(|| by((SortBy::Number, self.descending)))
+    }
+}
+
+/// What is needed to merge lists: it orders an archived incident among open ones without reading it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Row {
+    pub number: IncidentNumber,
+    pub urgency: Urgency,
+    pub resolved_at: Timestamp,
+}
+
+impl Row {
+    fn of(incident: &Incident) -> Self {
+        let resolved_at = match incident.status {
+            Status::Resolved { at, .. } => at,
+            Status::Triggered | Status::Acknowledged => Timestamp::from_millis(i64::MAX),
+        };
+        Self { number: incident.number, urgency: incident.urgency, resolved_at }
+    }
+}
+
+/// Keeps the first `n` rows, in order.
+pub fn keep_first(rows: &mut Vec<Row>, n: usize, sort: Sort) {
+    if n < rows.len() {
+        rows.select_nth_unstable_by(n, |a, b| sort.compare(a, b));
+        rows.truncate(n);
+    }
+    rows.sort_unstable_by(|a, b| sort.compare(a, b));
+}
+
+/// Empty lists match everything.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct IncidentFilter {
+    pub statuses: Vec<&'static str>,
+    pub services: Vec<ServiceId>,
+    pub urgencies: Vec<Urgency>,
+    pub priorities: Vec<Option<PriorityId>>,
+    pub users: Vec<UserId>,
+    /// If not empty, replaces `users`: the incident need not be assigned to be one of theirs.
+    pub involved: Vec<OwnIncidents>,
+    pub key: Option<DedupKey>,
+    pub since: Option<Timestamp>,
+    pub until: Option<Timestamp>,
+    pub held: HeldFilter,
+    /// Nothing can match, because of an unknown team, for example.
+    pub matches_nothing: bool,
+}
+
+impl IncidentFilter {
+    /// The incidents of the state that match, by number.
+    pub fn rows(&self, state: &State) -> Vec<Row> {
+        let matching = state.incidents.values().filter(|incident| self.matches(incident));
+        matching.map(|incident| Row::of(incident)).collect()
+    }
+
+    fn matches(&self, incident: &Incident) -> bool {
+        !self.matches_nothing
+            && self.held.matches(incident.hold.is_some())
+            && (self.statuses.is_empty() || self.statuses.contains(&incident.status.as_str()))
+            && (self.services.is_empty() || self.services.contains(&incident.service))
+            && (self.urgencies.is_empty() || self.urgencies.contains(&incident.urgency))
+            && (self.priorities.is_empty() || self.priorities.contains(&incident.priority))
+            && self.matches_users(incident)
+            && self.since.is_none_or(|since| since <= incident.created_at)
+            && self.until.is_none_or(|until| incident.created_at < until)
+            && self.key.as_ref().is_none_or(|key| has_key(incident, key))
+    }
+
+    fn matches_users(&self, incident: &Incident) -> bool {
+        if !self.involved.is_empty() {
+            return self.involved.iter().any(|own| own.includes(incident));
+        }
+        self.users.is_empty()
+            || incident.assignments.iter().any(|assignment| self.users.contains(&assignment.user))
+    }
+}
+
+/// Whether held incidents are listed, which page nobody for now.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum HeldFilter {
+    /// Not in the list, because clients assume that a triggered incident pages somebody.
+    #[default]
+    Hidden,
+    All,
+    Only,
+}
+
+impl HeldFilter {
+    fn matches(self, held: bool) -> bool {
+        match self {
+            Self::Hidden => !held,
+            Self::All => true,
+            Self::Only => held,
+        }
+    }
+}
+
+fn has_key(incident: &Incident, key: &DedupKey) -> bool {
+    incident.incident_key.as_ref() == Some(key) || incident.alerts.iter().any(|alert| alert.dedup_key == *key)
+}

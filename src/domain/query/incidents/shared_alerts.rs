@@ -1,0 +1,75 @@
+//! Which alerts and heartbeats the key of an Opsgenie integration can reach. Other keys reach only their own alerts.
+
+use pd_base::integration::settings::KeyScope;
+
+use crate::event::DedupKey;
+use crate::id::{AlertPosition, IntegrationId, PolicyId};
+use crate::incident::{Alert, Incident};
+use crate::service::Service;
+use crate::service::heartbeat::Heartbeat;
+use crate::state::State;
+
+impl State {
+    /// Whether the key of integration `by` may read and change this alert.
+    pub fn may_share(&self, by: IntegrationId, incident: &Incident, alert: &Alert) -> bool {
+        if !self.sharing_keys.contains(&alert.integration) {
+            return false;
+        }
+        alert.integration == by || self.is_in_scope(by, incident.policy)
+    }
+
+    /// Whether the key of integration `by` reaches other integrations' alerts that have this policy.
+    fn is_in_scope(&self, by: IntegrationId, policy: PolicyId) -> bool {
+        self.scope_of(by).is_some_and(|(service, scope)| match scope {
+            KeyScope::All => true,
+            KeyScope::Team => self.have_same_team(service.escalation_policy, policy),
+            KeyScope::Own => false,
+        })
+    }
+
+    /// Both keys must allow it. Otherwise another team's event could disappear into an alert that was meant to be separate.
+    fn shares_dedup_key(&self, by: IntegrationId, incident: &Incident, other: IntegrationId) -> bool {
+        let own_policy = self.scope_of(by).map(|(service, _)| service.escalation_policy);
+        self.is_in_scope(by, incident.policy)
+            && own_policy.is_some_and(|policy| self.is_in_scope(other, policy))
+    }
+
+    /// Whether the key of integration `by` may read and ping this heartbeat.
+    pub fn may_ping(&self, by: IntegrationId, heartbeat: &Heartbeat) -> bool {
+        let is_own = self.scope_of(by).is_some_and(|(service, _)| service.id == heartbeat.service);
+        let service = self.services.get(&heartbeat.service);
+        is_own || service.is_some_and(|service| self.is_in_scope(by, service.escalation_policy))
+    }
+
+    /// Where an alert is after all merges, if the key of integration `by` may reach it.
+    pub fn shared_alert(&self, by: IntegrationId, at: AlertPosition) -> Option<AlertPosition> {
+        let moves = std::iter::successors(Some(at), |at| self.alert(*at)?.1.moved);
+        let at = moves.take(self.incidents.len()).last()?;
+        let (incident, alert) = self.alert(at)?;
+        self.may_share(by, incident, alert).then_some(at)
+    }
+
+    /// The open alert with this dedup key: of the integration itself, or else of one that it shares dedup keys with.
+    pub fn open_alert(&self, of: IntegrationId, key: &DedupKey) -> Option<AlertPosition> {
+        let others = self.sharing_keys.contains(&of).then_some(&self.sharing_keys).into_iter().flatten();
+        std::iter::once(&of).chain(others).find_map(|integration| {
+            let number = *self.open_alerts.get(&(*integration, key.clone()))?;
+            let incident = self.incidents.get(&number)?;
+            let is_wanted = |alert: &Alert| {
+                alert.is_open() && alert.integration == *integration && alert.dedup_key == *key
+            };
+            let index = incident.alerts.iter().position(is_wanted)?;
+            let is_in_scope = *integration == of || self.shares_dedup_key(of, incident, *integration);
+            is_in_scope.then_some(AlertPosition { number, index: u32::try_from(index).ok()? })
+        })
+    }
+
+    fn scope_of(&self, id: IntegrationId) -> Option<(&Service, KeyScope)> {
+        let (service, integration) = self.integration(id)?;
+        Some((service, integration.settings.scope.unwrap_or_default()))
+    }
+
+    fn have_same_team(&self, policy: PolicyId, other: PolicyId) -> bool {
+        policy == other || self.teams.referrers(policy).any(|team| team.policies.contains(&other))
+    }
+}

@@ -1,0 +1,13 @@
+//! Read-only questions about the [`State`](crate::state::State), such as who is on call or who may see a key. The rules and the API both
+//! use them.
+
+pub mod access;
+mod dependencies;
+pub(crate) mod forwarding;
+pub mod incidents;
+pub mod offboarding;
+pub mod on_call;
+pub mod privacy;
+pub mod reachability;
+pub mod replies;
+mod subscriptions;

@@ -1,0 +1,156 @@
+//! Resolves a level of a policy at an instant: its users, and the schedules that put them on call.
+
+use std::collections::BTreeSet;
+
+use pd_base::time::Timestamp;
+
+use crate::id::UserId;
+use crate::incident::UnreachedReason;
+use crate::notification::page::usable_methods;
+use crate::on_call::policy::{DirectTarget, EscalationPolicy, EscalationRule, Strategy};
+use crate::on_call::schedule::{LevelOnCall, ScheduleOnCall};
+use crate::query::on_call::level;
+use crate::state::State;
+
+/// The users of a level at an instant.
+#[derive(PartialEq, Debug, Default)]
+pub(crate) struct LevelUsers {
+    /// Without duplicates.
+    pub(crate) users: Vec<UserId>,
+    pub(crate) on_call: LevelOnCall,
+    /// In a round robin: index of the target after this one.
+    pub(crate) next_target: Option<u32>,
+}
+
+/// What a level does about users who are away.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Away {
+    LeftOut,
+    Paged,
+}
+
+impl Away {
+    /// They are left out while these levels have somebody else who can be paged, and who is not among `unreached`.
+    pub(crate) fn in_levels(
+        state: &State,
+        rules: &[EscalationRule],
+        unreached: &[UserId],
+        now: Timestamp,
+    ) -> Self {
+        if state.absences.is_empty() {
+            return Self::Paged;
+        }
+        let mut present = rules
+            .iter()
+            .flat_map(|rule| resolve_targets(state, state.direct_targets(rule), Self::LeftOut, now).users);
+        let is_there = |user| !unreached.contains(&user) && self::is_reachable(state, user);
+        if present.any(is_there) { Self::LeftOut } else { Self::Paged }
+    }
+}
+
+/// Users that a level pages at `now`. In a round robin: those of the next target that can be reached; all of them if
+/// none can, so that the reason can be recorded.
+pub(crate) fn resolve(state: &State, rule: &EscalationRule, away: Away, now: Timestamp) -> LevelUsers {
+    if rule.strategy == Strategy::RoundRobin {
+        let targets: Vec<DirectTarget> = state.direct_targets(rule).collect();
+        let len = targets.len().max(1);
+        let first = state.round_robin.get(&rule.id).map_or(0, |next| *next as usize) % len;
+        for step in 0..targets.len() {
+            let index = (first + step) % len;
+            let level = resolve_targets(state, [targets[index]], away, now);
+            if unreachable_reason(state, &level.users).is_none() {
+                let next = u32::try_from((index + 1) % len).unwrap_or(0);
+                return LevelUsers { next_target: Some(next), ..level };
+            }
+        }
+    }
+    resolve_targets(state, state.direct_targets(rule), away, now)
+}
+
+/// Whether any level of the policy pages this user at `now`.
+pub(crate) fn pages_user(
+    state: &State,
+    policy: &EscalationPolicy,
+    user: UserId,
+    away: Away,
+    now: Timestamp,
+) -> bool {
+    policy
+        .rules
+        .iter()
+        .any(|rule| resolve_targets(state, state.direct_targets(rule), away, now).users.contains(&user))
+}
+
+/// Users on call for a level at `now`. In a round robin that is everybody, whoever is next: responders keep their
+/// incidents while they are on call.
+pub(crate) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> Vec<UserId> {
+    let away = Away::in_levels(state, std::slice::from_ref(rule), &[], now);
+    resolve_targets(state, state.direct_targets(rule), away, now).users
+}
+
+/// When other users may be on call for a level, after `now`; `None`: never.
+pub(crate) fn next_change(state: &State, rule: &EscalationRule, now: Timestamp) -> Option<Timestamp> {
+    let change = |target| match target {
+        DirectTarget::User(user) => {
+            Some(state.absences.around(user, now).1.end).filter(|end| *end < Timestamp::MAX)
+        }
+        DirectTarget::Schedule(id) => state.resolve_schedule(state.schedules.get(&id)?).next_change(now),
+    };
+    state.direct_targets(rule).filter_map(change).min()
+}
+
+/// Users of the targets, without duplicates, in the order of the targets.
+fn resolve_targets(
+    state: &State,
+    targets: impl IntoIterator<Item = DirectTarget>,
+    away: Away,
+    now: Timestamp,
+) -> LevelUsers {
+    let (mut seen, mut left_out) = (BTreeSet::new(), BTreeSet::new());
+    let mut level = LevelUsers::default();
+    for target in targets {
+        let user = match &target {
+            DirectTarget::User(user) => Some((*user, state.absences.is_absent(*user, now))),
+            DirectTarget::Schedule(id) => {
+                let on_call = state
+                    .schedules
+                    .get(id)
+                    .and_then(|schedule| state.resolve_schedule(schedule).on_call(now));
+                match on_call.filter(|on_call| state.users.contains_key(&on_call.user)) {
+                    Some(on_call) => level.on_call.found.push(ScheduleOnCall { schedule: *id, on_call }),
+                    None => level.on_call.gaps.push(*id),
+                }
+                on_call.map(|on_call| (on_call.user, on_call.although_absent))
+            }
+        };
+        match user.filter(|(user, _)| state.users.contains_key(user)) {
+            Some((user, true)) if away == Away::LeftOut => left_out.extend([user]),
+            Some((user, _)) if seen.insert(user) => level.users.push(user),
+            Some(_) | None => {}
+        }
+    }
+    // An override counts even if its user is away.
+    level.on_call.away = left_out.difference(&seen).copied().collect();
+    level.on_call.found.retain(|found| seen.contains(&found.on_call.user));
+    level
+}
+
+/// Whether the user has a contact method.
+pub(crate) fn is_reachable(state: &State, user: UserId) -> bool {
+    state.users.get(&user).is_some_and(|user| usable_methods(user).next().is_some())
+}
+
+/// Whether the levels of a policy that name this user would leave them out, because they are away.
+pub fn is_left_out(state: &State, policy: &EscalationPolicy, user: UserId, now: Timestamp) -> bool {
+    state.absences.is_absent(user, now)
+        && !level::pages_user(state, policy, user, Away::in_levels(state, &policy.rules, &[], now), now)
+}
+
+/// Why paging these users would reach nobody; `None` if it may reach somebody.
+pub(crate) fn unreachable_reason(state: &State, users: &[UserId]) -> Option<UnreachedReason> {
+    if users.is_empty() {
+        return Some(UnreachedReason::NobodyOnCall);
+    }
+    let nobody = !users.iter().any(|user| self::is_reachable(state, *user));
+    nobody.then_some(UnreachedReason::NoContactMethod)
+}

@@ -1,0 +1,252 @@
+//! Who is on call by which policy, level and schedule, at an instant or over a range.
+
+mod all_absent;
+pub mod cover;
+pub mod handoff;
+mod history;
+pub(crate) mod level;
+pub mod moved_shifts;
+mod peers;
+mod resolved_schedule;
+mod targets;
+#[cfg(test)]
+pub(crate) mod tests;
+
+pub use self::level::is_left_out;
+
+pub use self::all_absent::LayerAbsence;
+pub use self::history::PolicyLevels;
+pub use self::resolved_schedule::ResolvedSchedule;
+
+use std::cell::Cell;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use imbl::OrdMap;
+
+use crate::id::{PolicyId, ScheduleId, UserId};
+use crate::on_call::policy::{DirectTarget, EscalationPolicy};
+use crate::on_call::schedule::absence::Absences;
+use crate::on_call::schedule::{Schedule, join_by_user};
+use crate::span::Span;
+use crate::state::State;
+
+/// How far the clock of the server that created a policy may be ahead of the one that is asked.
+const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);
+
+/// A query for on-call users. An empty list matches everything.
+#[derive(Clone, PartialEq, Debug)]
+pub struct OnCallQuery {
+    pub users: Vec<UserId>,
+    pub policies: Vec<PolicyId>,
+    pub schedules: Vec<ScheduleId>,
+    /// Start and end may be equal, which means that instant.
+    pub range: Span,
+    /// Return only the first entry for each policy, level and user.
+    pub first_only: bool,
+}
+
+/// A user on call for a level of a policy.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct OnCallEntry {
+    pub policy: PolicyId,
+    /// From 1.
+    pub level: u32,
+    pub user: UserId,
+    /// The schedule and the shift; `None`: the user is a direct target, always on call.
+    pub shift: Option<(ScheduleId, Span)>,
+}
+
+/// On-call entries: oldest policy first, then by level, then by start.
+pub fn on_call_entries(state: &State, wanted: &OnCallQuery) -> Vec<OnCallEntry> {
+    iter_on_call(state, wanted, &mut ShiftCache::default(), &Cell::new(0)).collect()
+}
+
+/// Like [`on_call_entries`], but lazy, so that a caller can stop early. Every schedule is rendered once until it
+/// changes, however many levels use it and however many pages of entries are read. Omits the first `skip` entries,
+/// without computing them where possible; `skip` then holds how many of them did not exist.
+pub fn iter_on_call<'a>(
+    state: &'a State,
+    wanted: &'a OnCallQuery,
+    rendered: &'a mut ShiftCache,
+    skip: &'a Cell<usize>,
+) -> impl Iterator<Item = OnCallEntry> + 'a {
+    rendered.prepare(state, wanted.range);
+    let asked: BTreeSet<PolicyId> = wanted.policies.iter().copied().collect();
+    let schedules: BTreeSet<ScheduleId> = wanted.schedules.iter().copied().collect();
+    let users: BTreeSet<UserId> = wanted.users.iter().copied().collect();
+    // Only schedules that name a user can put them on call; the others need not be rendered.
+    let theirs: BTreeSet<ScheduleId> =
+        users.iter().flat_map(|user| state.schedules_of(*user, wanted.range.start)).collect();
+    let policies = state
+        .policies_during(wanted.range)
+        .filter(move |levels| asked.is_empty() || asked.contains(&levels.id));
+    let levels =
+        policies.flat_map(|levels| (0..levels.level_count()).map(move |index| (levels.clone(), index)));
+    let mut seen: BTreeSet<(PolicyId, u32, UserId)> = BTreeSet::new();
+    // Over a range, users are listed who are away for a part of it.
+    let leaves_out = wanted.range.is_empty() && !state.absences.is_empty();
+    let all = users.is_empty() && schedules.is_empty() && !wanted.first_only && !leaves_out;
+    levels.flat_map(move |(levels, index)| {
+        let (policy, level, start) =
+            (levels.id, u32::try_from(index + 1).unwrap_or(u32::MAX), wanted.range.start);
+        // Unlike a schedule, a direct target cannot be backdated.
+        let existed = levels.created_at().since(wanted.range.end) <= CLOCK_SKEW_MAX;
+        let mut here: Vec<OnCallEntry> = Vec::new();
+        let left = skip.get();
+        if left > 0 && all && levels.unchanged().is_some() {
+            let count = |(_, target)| match target {
+                DirectTarget::User(_) => usize::from(existed),
+                DirectTarget::Schedule(id) => rendered.shifts(state, id, wanted.range).count(),
+            };
+            let count: usize = levels.targets(index).map(count).sum();
+            if count <= left {
+                skip.set(left - count);
+                return here;
+            }
+        }
+        let may_have_user = |id| users.is_empty() || theirs.contains(&id);
+        for (applied, target) in levels.targets(index) {
+            let serving = |user, shift| OnCallEntry { policy, level, user, shift };
+            match target {
+                DirectTarget::User(user) if schedules.is_empty() && existed => here.push(serving(user, None)),
+                DirectTarget::Schedule(id)
+                    if (schedules.is_empty() || schedules.contains(&id)) && may_have_user(id) =>
+                {
+                    let shifts = rendered.shifts(state, id, wanted.range);
+                    let shifts = shifts.filter(|(span, _)| !span.intersection(applied).is_empty());
+                    here.extend(shifts.map(|(span, user)| serving(user, Some((id, span)))));
+                }
+                _ => {}
+            }
+        }
+        here.retain(|entry| users.is_empty() || users.contains(&entry.user));
+        if let Some(policy) = levels.unchanged() {
+            here.retain(|entry| !leaves_out || !is_left_out(state, policy, entry.user, start));
+        } else {
+            // Several versions may have the same target. Contact methods have no history, so someone else is assumed to
+            // have been reachable in place of a user on time off.
+            let mut listed = BTreeSet::new();
+            here.retain(|entry| listed.insert((entry.user, entry.shift)));
+            here.retain(|entry| {
+                !leaves_out || entry.shift.is_some() || !state.absences.is_absent(entry.user, start)
+            });
+        }
+        here.sort_by_key(|entry| entry.shift.map(|(_, span)| span.start));
+        here.retain(|entry| !wanted.first_only || seen.insert((entry.policy, entry.level, entry.user)));
+        let left = skip.get().min(here.len());
+        skip.set(skip.get() - left);
+        here.drain(..left);
+        here
+    })
+}
+
+/// Rendered shifts, reused by later queries.
+#[derive(Clone, Debug, Default)]
+pub struct ShiftCache {
+    /// The longest range queried so far; empty for an instant.
+    range: Option<Span>,
+    /// The schedules at that time, to detect changes.
+    known_schedules: OrdMap<ScheduleId, Arc<Schedule>>,
+    known_policies: OrdMap<PolicyId, Arc<EscalationPolicy>>,
+    absences: Absences,
+    cached: BTreeMap<ScheduleId, CachedShifts>,
+    renders: usize,
+}
+
+#[derive(Clone, Debug)]
+struct CachedShifts {
+    /// `None`: it was deleted.
+    schedule: Option<Arc<Schedule>>,
+    /// Its stand-ins also depend on policies and other schedules.
+    has_stand_ins: bool,
+    /// Starts of ranges that these shifts answer, once ended shifts are left out.
+    valid_starts: Span,
+    shifts: Vec<(Span, UserId)>,
+}
+
+impl ShiftCache {
+    /// Whether the cache may serve this range: it is either for instants or for ranges with the same end.
+    pub fn may_serve(&self, range: Span) -> bool {
+        self.range.is_some_and(|known| {
+            known.is_empty() == range.is_empty() && (range.is_empty() || known.end == range.end)
+        })
+    }
+
+    /// Whether an earlier query covered this range, and no schedule has changed since.
+    pub fn covers(&self, state: &State, range: Span) -> bool {
+        let longer = |known: Span| range.is_empty() || known.start <= range.start;
+        self.may_serve(range)
+            && self.range.is_some_and(longer)
+            && self.known_schedules.ptr_eq(&state.schedules)
+    }
+
+    pub fn shift_count(&self) -> usize {
+        self.cached.values().map(|shifts| shifts.shifts.len()).sum()
+    }
+
+    /// How often a schedule was rendered.
+    #[cfg(test)]
+    pub(crate) fn renders(&self) -> usize {
+        self.renders
+    }
+
+    /// Drops shifts that are outdated or do not fit the range.
+    fn prepare(&mut self, state: &State, range: Span) {
+        if !self.may_serve(range) || !self.absences.ptr_eq(&state.absences) {
+            self.cached.clear();
+            self.absences = state.absences.clone();
+            self.range = None;
+        }
+        if !self.known_schedules.ptr_eq(&state.schedules) || !self.known_policies.ptr_eq(&state.policies) {
+            let stays = |id: &ScheduleId, shifts: &mut CachedShifts| {
+                let versions = state.schedules.get(id).zip(shifts.schedule.as_ref());
+                !shifts.has_stand_ins
+                    && versions.is_some_and(|(current, cached)| Arc::ptr_eq(current, cached))
+            };
+            self.cached.retain(stays);
+            self.known_schedules = (*state.schedules).clone();
+            self.known_policies = (*state.policies).clone();
+        }
+        let start = self.range.map_or(range.start, |known| known.start.min(range.start));
+        self.range = Some(if range.is_empty() { range } else { Span { start, end: range.end } });
+    }
+
+    /// The shifts that overlap the range, not clipped to it.
+    fn shifts(
+        &mut self,
+        state: &State,
+        id: ScheduleId,
+        range: Span,
+    ) -> impl Iterator<Item = (Span, UserId)> + use<'_> {
+        let known = match self.cached.entry(id) {
+            Entry::Occupied(known) if known.get().valid_starts.contains(range.start) => {
+                Some(known.into_mut())
+            }
+            other => CachedShifts::new(state, id, range).map(|shifts| {
+                self.renders += 1;
+                other.insert_entry(shifts).into_mut()
+            }),
+        };
+        let all = known.into_iter().flat_map(|shifts| &shifts.shifts).copied();
+        all.filter(move |(span, _)| span.end > range.start)
+    }
+}
+
+impl CachedShifts {
+    fn new(state: &State, id: ScheduleId, range: Span) -> Option<Self> {
+        let rota = state.resolve_schedule_by_id(id)?;
+        let (holds, all) = if range.is_empty() {
+            let shift = rota.shift(range.start).map(|shift| (shift.span, shift.on_call.user));
+            (rota.unchanged(range.start), shift.into_iter().collect())
+        } else {
+            (range, join_by_user(&rota.unclipped(rota.shifts(range), range)))
+        };
+        let schedule = state.schedules.get(&id).cloned();
+        let has_stand_ins =
+            schedule.as_ref().is_some_and(|schedule| schedule.has_absences(&state.absences, Span::ALWAYS));
+        Some(Self { schedule, has_stand_ins, valid_starts: holds, shifts: all })
+    }
+}

@@ -1,0 +1,63 @@
+//! The peers of a schedule: the schedules that back it up, or that it backs up, on other levels of a policy.
+
+use std::collections::BTreeSet;
+
+use pd_base::time::Timestamp;
+
+use crate::id::{PolicyId, ScheduleId};
+use crate::on_call::policy::{EscalationRule, Target};
+use crate::on_call::schedule::Schedule;
+use crate::span::Span;
+use crate::state::State;
+
+/// Maximum number of peers that are checked when a stand-in is chosen.
+const PEERS_MAX: usize = 4;
+
+impl State {
+    /// The schedules that are alone on a level, in policies where this schedule is alone on a level too. A level with
+    /// several targets still has someone else to page.
+    pub(crate) fn schedules_on_other_levels(&self, id: ScheduleId) -> Vec<(PolicyId, ScheduleId)> {
+        let only_schedule = |rule: &EscalationRule| match rule.targets[..] {
+            [Target::Schedule(schedule)] => Some(schedule),
+            _ => None,
+        };
+        let mut found = Vec::new();
+        for policy in self.policies.referrers(id) {
+            let mut schedules: BTreeSet<ScheduleId> = policy.rules.iter().filter_map(only_schedule).collect();
+            if schedules.remove(&id) {
+                found.extend(schedules.into_iter().map(|other| (policy.id, other)));
+            }
+        }
+        found
+    }
+
+    /// The schedules whose on-call users do not stand in on this one if someone else can. There are none before
+    /// format 7, so that all servers of a rolling upgrade page the same person.
+    pub fn peer_schedules(&self, id: ScheduleId) -> Vec<ScheduleId> {
+        if !self.has_format_7() {
+            return Vec::new();
+        }
+        let peers = self.schedules_on_other_levels(id).into_iter().map(|(_, other)| other);
+        BTreeSet::from_iter(peers).into_iter().take(PEERS_MAX).collect()
+    }
+
+    /// Adds the schedules whose stand-ins may depend on these.
+    pub(crate) fn add_peers(&self, schedules: &mut BTreeSet<ScheduleId>) {
+        if !self.absences.is_empty() {
+            let peers: Vec<_> = schedules.iter().flat_map(|id| self.schedules_on_other_levels(*id)).collect();
+            schedules.extend(peers.into_iter().map(|(_, peer)| peer));
+        }
+    }
+
+    /// Whether the schedule needs stand-ins after `now` that `old` may have chosen differently because of its peers.
+    pub(crate) fn stand_ins_may_differ(&self, old: &State, schedule: &Schedule, now: Timestamp) -> bool {
+        if !schedule.has_absences(&self.absences, Span { start: now, end: Timestamp::MAX }) {
+            return false;
+        }
+        let peers = self.peer_schedules(schedule.id);
+        let has_changed = |id: &ScheduleId| {
+            self.schedules.get(id) != old.schedules.get(id) || !self.absences.ptr_eq(&old.absences)
+        };
+        peers != old.peer_schedules(schedule.id) || peers.iter().any(has_changed)
+    }
+}

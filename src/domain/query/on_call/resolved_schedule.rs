@@ -1,0 +1,415 @@
+//! Who is on call in a schedule, at an instant and over a range.
+
+use std::sync::{LazyLock, OnceLock};
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+
+use crate::id::{LayerId, ObjectId, ScheduleId, UserId};
+use crate::on_call::history::{ScheduleVersion, Versions};
+use crate::on_call::schedule::absence::Absences;
+use crate::on_call::schedule::layer::LayerOnCall;
+use crate::on_call::schedule::override_timeline::{OverrideTimeline, on_call};
+use crate::on_call::schedule::shift_list::{OnCall, OnCallSource, Shift};
+use crate::on_call::schedule::{Layer, Override, Schedule, TIME_MAX, TIME_MIN};
+use crate::span::{Span, merge_spans};
+use crate::state::State;
+
+/// Maximum number of pieces in which the true start or end of a shift is searched.
+const EXTENT_MAX: usize = 200;
+
+/// Stands in for a deleted schedule, of which only earlier versions remain.
+static DELETED: LazyLock<Schedule> =
+    LazyLock::new(|| Schedule::empty(ObjectId::FIRST.into(), Timestamp::EPOCH));
+
+/// A schedule with all that determines who is on call: its local clock, its users' absences, its peers and its past.
+#[derive(Clone, Debug)]
+pub struct ResolvedSchedule<'a> {
+    schedule: &'a Schedule,
+    absences: &'a Absences,
+    zone: Zone,
+    /// Of the layers that have their own.
+    layer_zones: Vec<(LayerId, Zone)>,
+    past: Option<&'a Versions<ScheduleVersion>>,
+    peers: Peers<'a>,
+    /// Resolved when the first stand-in is needed.
+    resolved_peers: OnceLock<Vec<(ScheduleId, ResolvedSchedule<'a>)>>,
+}
+
+/// The schedules whose on-call users are avoided as stand-ins.
+#[derive(Clone, Copy, Debug)]
+enum Peers<'a> {
+    /// A peer ignores its own peers, which keeps the rule free of cycles.
+    Ignored,
+    Current(&'a State),
+    Past(&'a State, &'a [ScheduleId]),
+}
+
+impl State {
+    pub fn resolve_schedule<'a>(&'a self, schedule: &'a Schedule) -> ResolvedSchedule<'a> {
+        ResolvedSchedule {
+            past: self.history.schedules.get(&schedule.id),
+            peers: Peers::Current(self),
+            ..ResolvedSchedule::new(schedule, &self.absences)
+        }
+    }
+
+    /// Also finds a deleted schedule, for as long as its history is kept.
+    pub fn resolve_schedule_by_id(&self, id: ScheduleId) -> Option<ResolvedSchedule<'_>> {
+        if let Some(schedule) = self.schedules.get(&id) {
+            return Some(self.resolve_schedule(schedule));
+        }
+        let past = self.history.schedules.get(&id)?;
+        Some(ResolvedSchedule { past: Some(past), ..self.resolve_schedule(&DELETED) })
+    }
+
+    /// As [`Schedule::cost`], including earlier versions and peers.
+    pub fn render_cost(&self, id: ScheduleId, range: Span) -> u64 {
+        let cost = |schedule: &Schedule, peers: &dyn Fn() -> Vec<ScheduleId>, span: Span| {
+            let peers = if schedule.has_absences(&self.absences, span) { peers() } else { Vec::new() };
+            let peers = peers.iter().filter_map(|peer| self.schedules.get(peer));
+            peers.map(|peer| peer.cost(span)).fold(schedule.cost(span), u64::saturating_add)
+        };
+        let past = self.history.schedules.get(&id).into_iter().flat_map(|versions| versions.during(range));
+        let past = past.map(|(span, version)| {
+            cost(&version.schedule, &|| version.peers.clone(), span.intersection(range))
+        });
+        let rest = Span { start: range.start.max(self.history.schedule_since(id)), ..range };
+        let current =
+            self.schedules.get(&id).map_or(0, |schedule| cost(schedule, &|| self.peer_schedules(id), rest));
+        past.fold(current, u64::saturating_add)
+    }
+}
+
+impl<'a> ResolvedSchedule<'a> {
+    /// Without peers and earlier versions.
+    pub fn new(schedule: &'a Schedule, absences: &'a Absences) -> Self {
+        let own_zone = |layer: &Layer| Some((layer.id, Zone::named_or_utc(layer.time_zone.as_ref()?)));
+        let layer_zones = schedule.layers.iter().filter_map(own_zone).collect();
+        Self {
+            schedule,
+            absences,
+            zone: Zone::named_or_utc(&schedule.time_zone),
+            layer_zones,
+            past: None,
+            peers: Peers::Ignored,
+            resolved_peers: OnceLock::new(),
+        }
+    }
+
+    /// The zone of a layer's handoffs and restrictions.
+    pub fn zone_of(&self, layer: &Layer) -> &Zone {
+        self.layer_zones.iter().find(|(id, _)| *id == layer.id).map_or(&self.zone, |(_, zone)| zone)
+    }
+
+    pub fn zone(&self) -> &Zone {
+        &self.zone
+    }
+
+    /// Who is on call at `at`; `None`: nobody.
+    pub fn on_call(&self, at: Timestamp) -> Option<OnCall> {
+        self.at(bounded(at)).1
+    }
+
+    /// A span around `at` in which [`Self::on_call`] does not change.
+    pub fn unchanged(&self, at: Timestamp) -> Span {
+        self.at(bounded(at)).0
+    }
+
+    /// The shift at `at`, from when its user comes on call until they go off, whatever puts them on call. It extends
+    /// over at most 200 pieces each way; one that never ends has the end [`Timestamp::MAX`].
+    pub fn shift(&self, at: Timestamp) -> Option<Shift> {
+        let at = bounded(at);
+        let (span, on_call) = self.at(at);
+        Some(self.extended(Shift { span, on_call: on_call? }))
+    }
+
+    /// The user's shift at the start of `range`, or their first in it, with the other shifts of the same turn: a layer
+    /// with restrictions has several. Empty: there is none, or it never ends.
+    pub fn turn_of(&self, user: UserId, range: Span) -> Vec<Span> {
+        let Some(first) = self.shifts(range).into_iter().find(|it| it.on_call.user == user) else {
+            return Vec::new();
+        };
+        let mut spans = vec![self.extended(first).span];
+        if let OnCallSource::Layer(id) = first.on_call.by
+            && let Some(layer) = self.schedule.layer(id)
+            && let turn = layer.turn(self.zone_of(layer), first.span.start).0
+            && turn != Span::ALWAYS
+        {
+            let is_same = |it: &Shift| (it.on_call.user, it.on_call.by) == (user, first.on_call.by);
+            spans.extend(self.shifts(turn).into_iter().filter(is_same).map(|it| it.span));
+        }
+        spans.retain(|span| span.end < TIME_MAX);
+        merge_spans(spans)
+    }
+
+    /// When the on-call user next changes after `at`; `None`: never. After 200 pieces without a change it returns the
+    /// end of the last one, so that callers can continue from there.
+    pub(crate) fn next_change(&self, at: Timestamp) -> Option<Timestamp> {
+        let user = |on_call: Option<OnCall>| on_call.map(|on_call| on_call.user);
+        let (span, now) = self.at(bounded(at));
+        let mut end = span.end;
+        for _ in 0..EXTENT_MAX {
+            if end >= TIME_MAX {
+                return None;
+            }
+            let (span, next) = self.at(end);
+            if user(next) != user(now) {
+                break;
+            }
+            end = span.end;
+        }
+        Some(end)
+    }
+
+    /// The final schedule in a range, in order, each shift cut to the range.
+    pub fn shifts(&self, range: Span) -> Vec<Shift> {
+        self.by_version(range, |version, range| {
+            let overriding = version.override_timeline();
+            collect_shifts(range, |at| {
+                let (span, on_call, _) = version.resolve_layers(overriding.at(at), at);
+                (span, on_call)
+            })
+        })
+    }
+
+    /// The shifts that there would be without overrides.
+    pub fn rotation_shifts(&self, range: Span) -> Vec<Shift> {
+        self.by_version(range, |version, range| {
+            collect_shifts(range, |at| {
+                let (span, on_call, _) = version.resolve_layers((Span::ALWAYS, None), at);
+                (span, on_call)
+            })
+        })
+    }
+
+    /// The shifts of this layer alone.
+    pub fn layer_shifts(&self, layer: &Layer, range: Span) -> Vec<Shift> {
+        self.by_version(range, |version, range| {
+            let Some(layer) = version.schedule.layer(layer.id) else { return Vec::new() };
+            collect_shifts(range, |at| {
+                let (span, turn) = version.layer_at(layer, at);
+                let on_call = turn.filter(|turn| !turn.all_absent).map(|turn| OnCall {
+                    user: turn.user,
+                    by: OnCallSource::Layer(layer.id),
+                    instead_of: turn.instead_of,
+                    although_absent: false,
+                });
+                (span, on_call)
+            })
+        })
+    }
+
+    /// As [`Self::layer_shifts`], with the true start of the first and the true end of the last.
+    pub fn layer_shifts_unclipped(&self, layer: &Layer, range: Span) -> Vec<Shift> {
+        // Treats the layer as if it were the whole schedule.
+        let alone = Schedule { layers: vec![layer.clone()], overrides: Vec::new(), ..self.schedule.clone() };
+        let rota = ResolvedSchedule::new(&alone, self.absences);
+        rota.unclipped(self.layer_shifts(layer, range), range)
+    }
+
+    /// The shifts of the overrides alone.
+    pub fn override_shifts(&self, range: Span) -> Vec<Shift> {
+        self.by_version(range, |version, range| {
+            let overriding = version.override_timeline();
+            collect_shifts(range, |at| overriding.at(at))
+        })
+    }
+
+    /// Gives the first shift its true start and the last one its true end, if their users are on call beyond `range`.
+    pub fn unclipped(&self, mut shifts: Vec<Shift>, range: Span) -> Vec<Shift> {
+        if let Some(first) = shifts.first_mut().filter(|shift| shift.span.start <= range.start) {
+            first.span.start = self.beginning(first.on_call.user, first.span.start);
+        }
+        if let Some(last) = shifts.last_mut().filter(|shift| shift.span.end >= range.end) {
+            last.span.end = self.end(last.on_call.user, last.span.end);
+        }
+        shifts
+    }
+
+    fn extended(&self, shift: Shift) -> Shift {
+        let start = self.beginning(shift.on_call.user, shift.span.start);
+        let end = self.end(shift.on_call.user, shift.span.end);
+        Shift { span: Span { start, end }, ..shift }
+    }
+
+    fn beginning(&self, user: UserId, mut start: Timestamp) -> Timestamp {
+        for _ in 0..EXTENT_MAX {
+            if start <= TIME_MIN {
+                break;
+            }
+            match self.at(start.minus(Duration::from_millis(1))) {
+                (span, Some(before)) if before.user == user => start = span.start,
+                _ => break,
+            }
+        }
+        start
+    }
+
+    fn end(&self, user: UserId, mut end: Timestamp) -> Timestamp {
+        for _ in 0..EXTENT_MAX {
+            if end >= TIME_MAX {
+                return Timestamp::MAX;
+            }
+            match self.at(end) {
+                (span, Some(after)) if after.user == user => end = span.end,
+                _ => break,
+            }
+        }
+        end
+    }
+
+    /// The overrides, prepared for many queries.
+    pub(super) fn override_timeline(&self) -> OverrideTimeline {
+        OverrideTimeline::new(&self.schedule.overrides)
+    }
+
+    /// Whether any user of the schedule is absent at some time in this range.
+    pub(super) fn has_absences(&self, range: Span) -> bool {
+        self.schedule.has_absences(self.absences, range)
+    }
+
+    /// When the current version applies.
+    pub(super) fn current_span(&self) -> Span {
+        Span { start: self.past.map_or(Timestamp::MIN, Versions::end), end: Timestamp::MAX }
+    }
+
+    fn resolve_version(&self, version: &'a ScheduleVersion) -> Self {
+        let peers = match self.peers {
+            Peers::Current(state) | Peers::Past(state, _) => Peers::Past(state, &version.peers),
+            Peers::Ignored => Peers::Ignored,
+        };
+        Self { peers, ..Self::new(&version.schedule, self.absences) }
+    }
+
+    /// Renders each part of `range` with the version that applied then.
+    fn by_version(&self, range: Span, render: impl Fn(&Self, Span) -> Vec<Shift>) -> Vec<Shift> {
+        let current = self.current_span();
+        let Some(past) = self.past.filter(|_| range.start < current.start) else {
+            return render(self, range);
+        };
+        let earlier = past
+            .during(range)
+            .flat_map(|(span, version)| render(&self.resolve_version(version), span.intersection(range)));
+        let mut shifts = Vec::new();
+        for shift in earlier.chain(render(self, current.intersection(range))) {
+            append_shift(&mut shifts, shift);
+        }
+        shifts
+    }
+
+    /// Who is on call at `at`, and a span around `at` in which that does not change (it may be longer).
+    fn at(&self, at: Timestamp) -> (Span, Option<OnCall>) {
+        let current = self.current_span();
+        if current.contains(at) {
+            let (span, on_call, _) = self.resolve_layers(self.overrides(at), at);
+            return (span.intersection(current), on_call);
+        }
+        match self.past.and_then(|past| past.at(at)) {
+            Some((applied, Some(version))) => {
+                let (span, on_call) = self.resolve_version(version).at(at);
+                (span.intersection(applied), on_call)
+            }
+            Some((expired, None)) => (expired, None),
+            None => (current, None),
+        }
+    }
+
+    fn layer_at(&self, layer: &Layer, at: Timestamp) -> (Span, Option<LayerOnCall>) {
+        layer.at(self.zone_of(layer), self.absences, at, || self.on_call_in_peers(at))
+    }
+
+    /// Who is on call in its peers at `at`, and a span around `at` in which that does not change.
+    fn on_call_in_peers(&self, at: Timestamp) -> (Span, Vec<UserId>) {
+        let (mut span, mut users) = (Span::ALWAYS, Vec::new());
+        for (id, peer) in self.resolved_peers.get_or_init(|| self.resolve_peers()) {
+            let (unchanged, on_call) = peer.at(at);
+            span = span.intersection(unchanged);
+            // If both need a stand-in, the lower ID chooses first. Otherwise both would move on to the same person.
+            let is_settled = |on_call: &OnCall| on_call.instead_of.is_none() || *id < self.schedule.id;
+            users.extend(on_call.filter(is_settled).map(|on_call| on_call.user));
+        }
+        (span, users)
+    }
+
+    fn resolve_peers(&self) -> Vec<(ScheduleId, Self)> {
+        let (state, ids) = match self.peers {
+            Peers::Ignored => return Vec::new(),
+            Peers::Current(state) => (state, state.peer_schedules(self.schedule.id)),
+            Peers::Past(state, ids) => (state, ids.to_vec()),
+        };
+        let resolve = |id| Some((id, Self { peers: Peers::Ignored, ..state.resolve_schedule_by_id(id)? }));
+        ids.into_iter().filter_map(resolve).collect()
+    }
+
+    /// The same below these overrides; also the highest layer that would serve if not all of its users were absent.
+    pub(super) fn resolve_layers(
+        &self,
+        (mut span, overriding): (Span, Option<OnCall>),
+        at: Timestamp,
+    ) -> (Span, Option<OnCall>, Option<LayerId>) {
+        if overriding.is_some() {
+            return (span, overriding, None);
+        }
+        let mut absent = None;
+        let mut last_resort = None;
+        for layer in self.schedule.layers.iter().rev() {
+            let (unchanged, turn) = self.layer_at(layer, at);
+            span = span.intersection(unchanged);
+            let Some(turn) = turn else { continue };
+            let on_call = OnCall {
+                user: turn.user,
+                by: OnCallSource::Layer(layer.id),
+                instead_of: turn.instead_of,
+                although_absent: turn.all_absent,
+            };
+            if !turn.all_absent {
+                return (span, Some(on_call), absent);
+            }
+            absent = absent.or(Some(layer.id));
+            last_resort = last_resort.or(Some(on_call));
+        }
+        (span, last_resort, absent)
+    }
+
+    /// As [`OverrideTimeline::at`], for a single query.
+    fn overrides(&self, at: Timestamp) -> (Span, Option<OnCall>) {
+        let mut span = Span::ALWAYS;
+        let mut found: Option<&Override> = None;
+        for entry in &self.schedule.overrides {
+            let its = Span { start: entry.start, end: entry.end };
+            span = span.intersection(Span::around(at, its));
+            found = if its.contains(at) { Some(entry) } else { found };
+        }
+        (span, found.map(on_call))
+    }
+}
+
+fn bounded(at: Timestamp) -> Timestamp {
+    at.clamp(TIME_MIN, TIME_MAX)
+}
+
+/// Goes from piece to piece, and joins equal ones.
+fn collect_shifts(range: Span, at: impl Fn(Timestamp) -> (Span, Option<OnCall>)) -> Vec<Shift> {
+    let range = Span { start: bounded(range.start), end: bounded(range.end) };
+    let mut shifts: Vec<Shift> = Vec::new();
+    let mut now = range.start;
+    while now < range.end {
+        let (span, on_call) = at(now);
+        let piece = Span { start: now, end: span.end.min(range.end) };
+        if let Some(on_call) = on_call {
+            append_shift(&mut shifts, Shift { span: piece, on_call });
+        }
+        now = piece.end;
+    }
+    shifts
+}
+
+fn append_shift(shifts: &mut Vec<Shift>, shift: Shift) {
+    match shifts.last_mut().filter(|last| last.span.end == shift.span.start && last.on_call == shift.on_call)
+    {
+        Some(last) => last.span.end = shift.span.end,
+        None => shifts.push(shift),
+    }
+}

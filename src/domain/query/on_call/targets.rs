@@ -1,0 +1,71 @@
+//! Expands teams and escalation targets into the users and schedules behind them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_base::mutants::{self, Mutant};
+
+use crate::id::{PolicyId, TeamId, UserId};
+use crate::incident::Incident;
+use crate::on_call::policy::{DirectTarget, EscalationPolicy, EscalationRule, Target};
+use crate::query::on_call::cover::may_respond;
+use crate::state::State;
+
+impl State {
+    /// A level's targets in order. A team contributes the responders that the level does not already have, so that each
+    /// of them gets one turn in a round robin.
+    pub fn direct_targets(&self, rule: &EscalationRule) -> impl Iterator<Item = DirectTarget> {
+        let mut members = BTreeSet::new();
+        rule.targets.iter().flat_map(move |target| {
+            let (direct, mut responders) = match *target {
+                Target::User(id) => (Some(DirectTarget::User(id)), Vec::new()),
+                Target::Schedule(id) => (Some(DirectTarget::Schedule(id)), Vec::new()),
+                Target::Team(id) => (None, self.team_responders(id).collect()),
+            };
+            responders.retain(|user| !rule.targets.contains(&Target::User(*user)) && members.insert(*user));
+            direct.into_iter().chain(responders.into_iter().map(DirectTarget::User))
+        })
+    }
+
+    /// The policies that page the user regardless of any schedule, each with the index of the first such level.
+    pub fn standing_levels(&self, user: UserId) -> impl Iterator<Item = (&Arc<EscalationPolicy>, usize)> {
+        let by_team = self.teams.referrers(user).flat_map(|team| self.policies.referrers(team.id));
+        let policies: BTreeMap<PolicyId, _> =
+            self.policies.referrers(user).chain(by_team).map(|policy| (policy.id, policy)).collect();
+        let pages_user = move |rule: &EscalationRule| {
+            self.direct_targets(rule).any(|target| target == DirectTarget::User(user))
+        };
+        policies
+            .into_values()
+            .filter_map(move |policy| Some((policy, policy.rules.iter().position(pages_user)?)))
+    }
+}
+
+impl State {
+    /// Who is paged when a level targets the team. The account role does not matter, because whoever is paged may respond.
+    /// Before format 8, users with a read-only role are left out, so that all servers of a rolling upgrade agree.
+    pub fn team_responders(&self, team: TeamId) -> impl Iterator<Item = UserId> {
+        let members = self.teams.get(&team).into_iter().flat_map(|team| team.active_members());
+        members.filter(|user| self.has_format_8() || may_respond(self, *user))
+    }
+
+    /// The team, its parent, and so on up to the root.
+    pub fn team_lineage(&self, team: TeamId) -> impl Iterator<Item = TeamId> {
+        std::iter::successors(Some(team), |id| self.teams.get(id)?.parent).take(self.teams.len() + 1)
+    }
+}
+
+impl State {
+    /// The incident's place in its policy as the policy is now: the level after this one is paged next. It is 0 if the
+    /// first level has not been paged.
+    pub fn escalation_level(&self, incident: &Incident) -> u8 {
+        let escalation = &incident.escalation;
+        match self.policies.get(&incident.policy).filter(|_| !mutants::is(Mutant::LevelByPosition)) {
+            Some(policy) if incident.is_open() && !escalation.by_hand && !escalation.paged.is_empty() => {
+                escalation.paged.count_leading(&policy.rules)
+            }
+            // Before format 7, only the position was stored.
+            _ => escalation.level,
+        }
+    }
+}

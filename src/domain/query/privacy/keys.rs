@@ -1,0 +1,295 @@
+//! Finds keys and integration addresses in any text, and replaces them with placeholders.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use pd_base::integration::key_of_grafana_oncall;
+
+use super::placeholder;
+use crate::event::routing_key::RoutingKey;
+use crate::id::ObjectId;
+use crate::state::State;
+
+const KEY_LEN: usize = 32;
+/// Grafana OnCall's keys are shorter, and senders go on using them as they are.
+const SHORT_KEY_LEN: usize = 25;
+/// Less of a key is of no use, and could be the end of any word.
+const CUT_KEY_LEN_MIN: usize = 12;
+/// Of the part of a mail address before the `@`, and of a key with hyphens in it.
+const SPELLING_MAX: usize = 64;
+/// Number of texts in one answer that are looked up directly. Only for more is a filter built, which reads every key of
+/// the account. Most answers, and the parts of a stream, have few.
+const DIRECT_LOOKUPS_MAX: usize = 100;
+
+/// Places in a text, in order, each with the object whose secret is there.
+type Found = Vec<(Range<usize>, ObjectId)>;
+
+/// The text with every key of the account and every mail address of an integration hidden, wherever it occurs and in
+/// each spelling that is accepted: monitoring sends them in details, too. `None`: it contains none.
+pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
+    // Addresses come first, since one may contain a key.
+    let without_addresses = with_placeholders(text, find_addresses(state, text));
+    let text = without_addresses.as_deref().unwrap_or(text);
+    let without_whole_keys = with_placeholders(text, find_keys(state, text));
+    let text = without_whole_keys.as_deref().unwrap_or(text);
+    with_placeholders(text, find_cut_keys(state, text)).or(without_whole_keys).or(without_addresses)
+}
+
+/// [`hide_keys`] for a string.
+pub fn without_keys<'t>(state: &State, text: &'t str) -> Cow<'t, str> {
+    hide_keys(state, text.as_bytes())
+        .map_or(Cow::Borrowed(text), |hidden| String::from_utf8_lossy(&hidden).into_owned().into())
+}
+
+fn with_placeholders(text: &[u8], found: Found) -> Option<Vec<u8>> {
+    if found.is_empty() {
+        return None;
+    }
+    let (mut shown, mut copied) = (Vec::new(), 0);
+    for (place, id) in found {
+        shown.extend_from_slice(&text[copied..place.start]);
+        shown.extend_from_slice(placeholder(id).as_bytes());
+        copied = place.end;
+    }
+    shown.extend_from_slice(&text[copied..]);
+    Some(shown)
+}
+
+fn find_keys(state: &State, text: &[u8]) -> Found {
+    let (mut found, mut at) = (Vec::new(), 0);
+    let (mut looked_up, mut sieve) = (0, None);
+    while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
+        // Searched from the end: most words are too short, and are skipped in one step.
+        if let Some(gap) = window.iter().rposition(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-') {
+            at += gap + 1;
+            continue;
+        }
+        looked_up += 1;
+        let may_be = looked_up <= DIRECT_LOOKUPS_MAX
+            || sieve.get_or_insert_with(|| KeyFilter::of(state)).may_have(window);
+        match may_be.then(|| leading_key(state, &text[at..])).flatten() {
+            Some((length, id)) => {
+                found.push((at..at + length, id));
+                at += length;
+            }
+            // A key may follow `\n` or `%2F` without a gap.
+            None => at += 1,
+        }
+    }
+    found
+}
+
+/// The length and the owner of the key that this text begins with. Hyphens in it do not count: Opsgenie's have some.
+fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
+    let mut key = String::with_capacity(KEY_LEN);
+    for (length, byte) in (1..=SPELLING_MAX).zip(text) {
+        match byte {
+            b'-' if !key.is_empty() => continue,
+            _ if byte.is_ascii_alphanumeric() => key.push(char::from(*byte)),
+            _ => return None,
+        }
+        if [SHORT_KEY_LEN, KEY_LEN].contains(&key.len()) {
+            let owner_of = |key: &str| key_owner(state, key_of_grafana_oncall(key).parse().ok()?);
+            let owner = owner_of(&key).or_else(|| owner_of(&key.to_ascii_lowercase()));
+            if owner.is_some() || key.len() == KEY_LEN {
+                return owner.map(|id| (length, id));
+            }
+        }
+    }
+    None
+}
+
+/// A long title is cut with an ellipsis, which can leave nearly all of a key.
+fn find_cut_keys(state: &State, text: &[u8]) -> Found {
+    let Ok(text) = std::str::from_utf8(text) else { return Found::new() };
+    let cut_key = |(end, _): (usize, &str)| {
+        let word = text.as_bytes()[..end]
+            .iter()
+            .rev()
+            .take(KEY_LEN - 1)
+            .take_while(|byte| byte.is_ascii_alphanumeric());
+        (CUT_KEY_LEN_MIN..=word.count()).rev().find_map(|length| {
+            let start = &text[end - length..end];
+            let key = key_starting_with(state, start)
+                .or_else(|| key_starting_with(state, &start.to_ascii_lowercase()))?;
+            Some((end - length..end, key_owner(state, key)?))
+        })
+    };
+    text.match_indices('…').filter_map(cut_key).collect()
+}
+
+fn key_starting_with(state: &State, start: &str) -> Option<RoutingKey> {
+    // `0` sorts before all other characters of a key.
+    let lowest: RoutingKey = format!("{start:0<KEY_LEN$}").parse().ok()?;
+    let routing_key = state.routing_keys.range(lowest..).next().map(|(key, _)| *key);
+    let heartbeat_key = state.heartbeat_keys.range(lowest..).next().map(|(key, _)| *key);
+    routing_key.into_iter().chain(heartbeat_key).find(|key| key.as_str().starts_with(start))
+}
+
+fn key_owner(state: &State, key: RoutingKey) -> Option<ObjectId> {
+    let integration = state.routing_keys.get(&key).map(|(_, integration)| integration.object_id());
+    integration.or_else(|| state.heartbeat_keys.get(&key).map(|id| id.object_id()))
+}
+
+fn find_addresses(state: &State, text: &[u8]) -> Found {
+    let mut found = Found::new();
+    if state.mail_addresses.is_empty() {
+        return found;
+    }
+    // What comes before the last sign or address is no part of the next.
+    let mut searched = 0;
+    for at in 0..text.len() {
+        let domain_at = match text[at..] {
+            _ if at < searched => continue,
+            [b'@', ..] => at + 1,
+            [b'%', b'4', b'0', ..] => at + 3,
+            _ => continue,
+        };
+        let from = searched.max(at.saturating_sub(SPELLING_MAX));
+        let from = text[from..at]
+            .iter()
+            .rposition(|byte| b" \"<>,".contains(byte))
+            .map_or(from, |gap| from + gap + 1);
+        let address = (from..at).filter(|start| begins_word(&text[..*start])).find_map(|start| {
+            let (length, id) = address_owner(state, &text[start..at], &text[domain_at..])?;
+            Some((start..domain_at + length, id))
+        });
+        searched = address.as_ref().map_or(domain_at, |(place, _)| place.end);
+        found.extend(address);
+    }
+    found
+}
+
+/// Whether a word can begin after this text, which may end in an escape of JSON or of a URL.
+fn begins_word(before: &[u8]) -> bool {
+    match before {
+        [.., b'\\', _] | [.., b'%', _, _] | [.., b'\\', b'u', _, _, _, _] | [] => true,
+        [.., last] => !last.is_ascii_alphanumeric(),
+    }
+}
+
+/// The length of the domain that `rest` begins with, and the integration that gets mail for this name there. Like a
+/// mail's recipient, the name may be in any case and have a `+tag`.
+fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, ObjectId)> {
+    let lower = |text: &[u8]| std::str::from_utf8(text).ok().map(str::to_lowercase);
+    let name = lower(name)?.replace("%2b", "+");
+    let untagged = name.split_once('+').map(|(untagged, _)| untagged);
+    [name.as_str()].into_iter().chain(untagged).find_map(|name| {
+        let start = format!("{name}@");
+        let all = state.mail_addresses.range(start.clone()..);
+        let (domain, key) = all
+            .map_while(|(address, key)| Some((address.strip_prefix(&start)?, key)))
+            .filter(|(domain, _)| rest.get(..domain.len()).and_then(lower).as_deref() == Some(*domain))
+            .last()?;
+        Some((domain.len(), key_owner(state, *key)?))
+    })
+}
+
+/// Rules out most texts that are no keys by their first bytes, because a long text is checked at each position.
+struct KeyFilter(Vec<u64>);
+
+impl KeyFilter {
+    /// With ten thousand keys, one text in seven still has to be looked up.
+    const BITS: usize = 1 << 16;
+
+    fn of(state: &State) -> Self {
+        let mut sieve = Self(vec![0; Self::BITS / 64]);
+        for key in state.routing_keys.keys().chain(state.heartbeat_keys.keys()) {
+            let (word, bit) = Self::place(key.as_str().as_bytes());
+            sieve.0[word] |= bit;
+        }
+        sieve
+    }
+
+    fn may_have(&self, text: &[u8]) -> bool {
+        let (word, bit) = Self::place(text);
+        self.0[word] & bit != 0
+    }
+
+    fn place(text: &[u8]) -> (usize, u64) {
+        let first = text.iter().filter(|byte| **byte != b'-').take(8);
+        let folded =
+            first.fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(byte.to_ascii_lowercase()));
+        let bit = folded.wrapping_mul(0x9E37_79B9) as usize >> 16;
+        (bit / 64, 1 << (bit % 64))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use super::*;
+
+    #[test]
+    fn keys_are_hidden_wherever_they_stand() {
+        let key = RoutingKey::from_random([0xa7; 16]);
+        let beat = RoutingKey::from_random([0x5c; 16]);
+        let id = |text: &str| text.parse::<ObjectId>().unwrap();
+        let mut state = State::default();
+        let owner =
+            (crate::id::ServiceId::from(id("PSERV01")), crate::id::IntegrationId::from(id("PINT001")));
+        state.routing_keys.insert(key, owner);
+        state.heartbeat_keys.insert(beat, crate::id::HeartbeatId::from(id("PBEAT01")));
+        let without =
+            |text: &str| hide_keys(&state, text.as_bytes()).map(|text| String::from_utf8(text).unwrap());
+        for (text, shown) in [
+            (format!("{key}"), "(hidden PINT001)"),
+            (format!(r#"{{"a":"x\n{key}{beat}"}}"#), r#"{"a":"x\n(hidden PINT001)(hidden PBEAT01)"}"#),
+            (
+                format!("curl https://pd/heartbeat/{beat}/fail"),
+                "curl https://pd/heartbeat/(hidden PBEAT01)/fail",
+            ),
+            (format!("%2F{key}é"), "%2F(hidden PINT001)é"),
+            (key.as_str().to_uppercase(), "(hidden PINT001)"),
+            (key.as_str()[..31].to_uppercase() + "…", "(hidden PINT001)…"),
+            (
+                format!("xx {}… {}…", &key.as_str()[..31], &beat.as_str()[..12]),
+                "xx (hidden PINT001)… (hidden PBEAT01)…",
+            ),
+        ] {
+            assert_eq!(without(&text).as_deref(), Some(shown));
+        }
+        let late = "f".repeat(4 * DIRECT_LOOKUPS_MAX);
+        assert_eq!(without(&format!("{late} {key}")), Some(format!("{late} (hidden PINT001)")));
+        for text in [String::new(), "short".to_owned(), "f".repeat(500), key.as_str()[1..].to_owned() + "-0"]
+        {
+            assert_eq!(without(&text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn every_spelling_that_can_act_is_hidden() {
+        let mut state = State::default();
+        for (key, id, address) in [
+            ("eb243592faa24ba2a551a1afdf565c88", "PINT001", "shop-3fa9c1@pd.example.org"),
+            ("Xq3LmN8pRs2TuV5wYz7AbC9dE0oncall", "PINT002", "xq3lmn8prs2tuv5wyz7abc9de@in.example.org"),
+            ("00000000000000000000000000000003", "PINT003", "b@example.org"),
+        ] {
+            let key = key.parse().unwrap();
+            state.routing_keys.insert(key, ("PSERV01".parse().unwrap(), id.parse().unwrap()));
+            state.mail_addresses.insert(address.to_owned(), key);
+        }
+        let table = [
+            ("GenieKey eb243592-faa2-4ba2-a551-a1afdf565c88.", "GenieKey (hidden PINT001)."),
+            ("key--eb24-3592faa24ba2a551a1afdf565c88-x", "key--(hidden PINT001)-x"),
+            ("/v1/webhook/Xq3LmN8pRs2TuV5wYz7AbC9dE/", "/v1/webhook/(hidden PINT002)/"),
+            ("Xq3LmN8pRs2TuV5wYz7AbC9dE@in.example.org", "(hidden PINT002)"),
+            ("To: Shop <Shop-3FA9C1@PD.example.org>", "To: Shop <(hidden PINT001)>"),
+            (r"é\nshop-3fa9c1+db@pd.example.org…", r"é\n(hidden PINT001)…"),
+            ("?to%3Dshop-3fa9c1%2Bdb%40pd.example.org&a", "?to%3D(hidden PINT001)&a"),
+            ("b@example.org,b@example.org;@", "(hidden PINT003),(hidden PINT003);@"),
+            ("b@example.org eb243592-faa2-4ba2-a551-a1afdf565c88", "(hidden PINT003) (hidden PINT001)"),
+        ];
+        // After the long word, keys have to pass the filter.
+        for before in [String::new(), "f".repeat(4 * DIRECT_LOOKUPS_MAX) + " "] {
+            for (text, shown) in table {
+                let found = hide_keys(&state, format!("{before}{text}").as_bytes()).unwrap_or_default();
+                assert_eq!(String::from_utf8(found).unwrap(), format!("{before}{shown}"));
+            }
+        }
+        for text in ["bob@example.org", "b@example.net", "@", "b@", "eb243592-faa2-4ba2-a551-a1afdf565c89"] {
+            assert_eq!(hide_keys(&state, text.as_bytes()), None, "{text}");
+        }
+    }
+}

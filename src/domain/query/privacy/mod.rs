@@ -1,0 +1,212 @@
+//! Who can see keys and private data, and what others see instead.
+//!
+//! A hidden value is shown as `(hidden PXXXXXX)`, with the id of the object that it belongs to. Sending that text back
+//! leaves the value unchanged.
+
+mod keys;
+
+use std::collections::BTreeSet;
+use std::sync::OnceLock;
+
+use pd_base::time::Timestamp;
+use url::Url;
+
+use super::on_call::{OnCallQuery, on_call_entries};
+use crate::access::Access;
+use crate::event::routing_key::RoutingKey;
+use crate::id::{HeartbeatId, IntegrationId, ObjectId, UserId};
+use crate::on_call::schedule::Calendar;
+use crate::span::Span;
+use crate::state::State;
+use crate::user::channel::PrivateData;
+use crate::user::{ContactMethod, User};
+
+pub use self::keys::{hide_keys, without_keys};
+
+/// Relation of a viewer to the owner of the data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Relation {
+    SameUser,
+    /// On call together now, in an account that shows such users each other's contact data.
+    Colleague,
+    Other,
+}
+
+/// Whether a viewer with this access can see the data. There are no other conditions.
+pub fn is_visible(what: PrivateData, access: Access, relation: Relation) -> bool {
+    match what {
+        PrivateData::Key => access >= Access::Configure,
+        PrivateData::Credential | PrivateData::CalendarDetails => {
+            access >= Access::Administer || relation == Relation::SameUser
+        }
+        PrivateData::Contact => access >= Access::Administer || relation != Relation::Other,
+    }
+}
+
+/// How the address of a contact method is protected; `None`: it is public.
+pub(crate) fn contact_privacy(user: &User, method: &ContactMethod) -> Option<PrivateData> {
+    // Everybody sees a user's main e-mail address.
+    method.channel.spec().privacy.filter(|_| method.address.fingerprint != user.email.fingerprint)
+}
+
+/// A user or token that views other users' data.
+#[derive(Debug)]
+pub struct Viewer<'a> {
+    access: Access,
+    user: Option<UserId>,
+    /// State and time for finding colleagues, if they can see each other's contact data.
+    on_call: Option<(&'a State, Timestamp)>,
+    colleagues: OnceLock<BTreeSet<UserId>>,
+}
+
+impl<'a> Viewer<'a> {
+    /// A viewer with this access, as this user. With `on_call`, users who are on call together at that time can see
+    /// each other's contact data.
+    pub fn new(access: Access, user: Option<UserId>, on_call: Option<(&'a State, Timestamp)>) -> Self {
+        Self { access, user, on_call, colleagues: OnceLock::new() }
+    }
+
+    /// A viewer without a user, who can only read.
+    pub fn anonymous() -> Self {
+        Self::new(Access::Observe, None, None)
+    }
+
+    /// The address of a contact method as the viewer may see it; `plain` is the unsealed address.
+    pub fn address(&self, user: &User, method: &ContactMethod, plain: String) -> String {
+        match contact_privacy(user, method) {
+            Some(what) if !self.sees(what, user.id) => address_placeholder(method, &plain),
+            _ => plain,
+        }
+    }
+
+    /// The address of an object that subscribes to events, as the viewer may see it.
+    pub fn subscriber_address(&self, id: ObjectId, plain: String) -> String {
+        let is_visible = is_visible(PrivateData::Key, self.access, Relation::Other);
+        if is_visible { plain } else { url_placeholder(&plain, id) }
+    }
+
+    /// Whether the viewer may see a feed's titles, or anything that depends on them.
+    pub fn sees_calendar_details(&self, calendar: &Calendar) -> bool {
+        // Being a feed's only user proves nothing, because a manager can make anyone that.
+        let is_own = self.user.is_some_and(|user| match calendar.url() {
+            Some(url) => url.added_by == Some(user),
+            None => calendar.users == [user],
+        });
+        is_visible(
+            PrivateData::CalendarDetails,
+            self.access,
+            if is_own { Relation::SameUser } else { Relation::Other },
+        )
+    }
+
+    fn sees(&self, what: PrivateData, owner: UserId) -> bool {
+        let relation = if self.user == Some(owner) { Relation::SameUser } else { Relation::Other };
+        // Who is on call is computed only where it makes a difference.
+        is_visible(what, self.access, relation)
+            || is_visible(what, self.access, Relation::Colleague) && self.colleagues().contains(&owner)
+    }
+
+    fn colleagues(&self) -> &BTreeSet<UserId> {
+        self.colleagues.get_or_init(|| match (self.user, self.on_call) {
+            (Some(user), Some((state, now))) => colleagues(state, user, now),
+            _ => BTreeSet::new(),
+        })
+    }
+}
+
+/// Users who are on call by the same escalation policies as this user at this time.
+fn colleagues(state: &State, user: UserId, now: Timestamp) -> BTreeSet<UserId> {
+    let range = Span { start: now, end: now };
+    let wanted =
+        |users, policies| OnCallQuery { users, policies, schedules: Vec::new(), range, first_only: false };
+    let policies: BTreeSet<_> =
+        on_call_entries(state, &wanted(vec![user], Vec::new())).into_iter().map(|it| it.policy).collect();
+    if policies.is_empty() {
+        // An empty list would match all policies.
+        return BTreeSet::new();
+    }
+    let all = on_call_entries(state, &wanted(Vec::new(), policies.into_iter().collect()));
+    all.into_iter().map(|it| it.user).collect()
+}
+
+/// Shown instead of a value that belongs to the object with this id.
+pub fn placeholder(id: ObjectId) -> String {
+    format!("{PLACEHOLDER_START}{id})")
+}
+
+const PLACEHOLDER_START: &str = "(hidden ";
+
+/// Shown instead of the address of a contact method: the origin of a URL, without the parts that may be credentials.
+pub fn address_placeholder(method: &ContactMethod, plain: &str) -> String {
+    url_placeholder(plain, method.id.object_id())
+}
+
+fn url_placeholder(plain: &str, id: ObjectId) -> String {
+    let url = Url::parse(plain.trim()).ok();
+    let origin = url.map(|url| url.origin()).filter(url::Origin::is_tuple);
+    origin.map_or_else(
+        || placeholder(id),
+        |origin| format!("{}/{}", origin.ascii_serialization(), placeholder(id)),
+    )
+}
+
+/// The object whose value a placeholder stands for; `None`: the text is no placeholder.
+pub fn placeholder_id(text: &str) -> Option<ObjectId> {
+    let (_, id) = text.trim().strip_suffix(')')?.rsplit_once(PLACEHOLDER_START)?;
+    id.parse().ok()
+}
+
+pub fn key_of(state: &State, id: ObjectId) -> Option<RoutingKey> {
+    let integration = state.integration(IntegrationId::from(id));
+    let heartbeat = || state.heartbeats.get(&HeartbeatId::from(id)).map(|it| it.key);
+    integration.map(|(_, it)| it.routing_key).or_else(heartbeat)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use super::*;
+    use Access::{Administer, Configure, Observe, Respond};
+    use Relation::{Colleague, Other, SameUser};
+
+    #[test]
+    fn who_sees_what() {
+        for (what, access, sees) in [
+            // The user, a colleague on call, anybody else.
+            (PrivateData::Key, Observe, [false, false, false]),
+            (PrivateData::Key, Respond, [false, false, false]),
+            (PrivateData::Key, Configure, [true, true, true]),
+            (PrivateData::Key, Administer, [true, true, true]),
+            (PrivateData::Credential, Observe, [true, false, false]),
+            (PrivateData::Credential, Respond, [true, false, false]),
+            (PrivateData::Credential, Configure, [true, false, false]),
+            (PrivateData::Credential, Administer, [true, true, true]),
+            (PrivateData::Contact, Observe, [true, true, false]),
+            (PrivateData::Contact, Respond, [true, true, false]),
+            (PrivateData::Contact, Configure, [true, true, false]),
+            (PrivateData::Contact, Administer, [true, true, true]),
+        ] {
+            let seen = [SameUser, Colleague, Other].map(|relation| is_visible(what, access, relation));
+            assert_eq!(seen, sees, "{what:?} {access:?}");
+        }
+    }
+
+    #[test]
+    fn of_a_url_only_where_it_leads_is_shown() {
+        let id: ObjectId = "PABC123".parse().unwrap();
+        for (plain, shown) in [
+            ("https://hooks.example.org/T0/B0/secret", "https://hooks.example.org/(hidden PABC123)"),
+            ("https://ann:secret@Example.org:8443?k=secret", "https://example.org:8443/(hidden PABC123)"),
+            (r"https:\\example.org\secret", "https://example.org/(hidden PABC123)"),
+            ("token:secret", "(hidden PABC123)"),
+            ("secret", "(hidden PABC123)"),
+        ] {
+            assert_eq!(url_placeholder(plain, id), shown);
+            assert_eq!(placeholder_id(shown), Some(id), "{shown}");
+        }
+        for value in ["", "+49 151 1", "https://example.org/(hidden)", "(hidden PABC123) x", "(hidden x)"] {
+            assert_eq!(placeholder_id(value), None, "{value}");
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! What a choice does to the incidents that it is about.
+//!
+//! An answer may be late. So it does not touch what is resolved, and takes nothing away from others who have acknowledged
+//! meanwhile.
+
+use std::collections::BTreeSet;
+
+use pd_base::mutants::{self, Mutant};
+
+use crate::access::Access;
+use crate::access::actor::Agent;
+use crate::command::{IncidentChange, Operation, StatusChange};
+use crate::id::UserId;
+use crate::incident::responder::Reply;
+use crate::incident::{Incident, Status};
+use crate::notification::answer::{Choice, Done};
+use crate::state::State;
+use crate::user::User;
+
+/// Whether a user may change an incident now: by their role, or because they were called to it.
+pub fn may_answer(user: &User, incident: &Incident) -> bool {
+    user.role.access() >= Access::Respond
+        || is_involved(user.id, incident)
+        || mutants::is(Mutant::RightNotChecked)
+}
+
+/// Whoever is paged may respond, whatever their role: by link, by reply, in the app or through the API.
+pub fn is_involved(user: UserId, incident: &Incident) -> bool {
+    is_assigned(user, incident)
+        || incident.lead == Some(user)
+        || incident
+            .responders
+            .iter()
+            .any(|responder| responder.user == user && responder.reply != Reply::Cancelled)
+        || incident.status_changed_by == Agent::User(user)
+}
+
+/// Whether nobody else has acknowledged an open incident. To snooze or escalate it would end their acknowledgement.
+pub fn may_defer(user: UserId, incident: &Incident) -> bool {
+    incident.status == Status::Triggered || has_acknowledged(user, incident)
+}
+
+/// The level that an escalation by this user pages. `None`: the user is not responsible any more, such as after a first
+/// escalation, or there is no other level.
+pub fn next_level(state: &State, user: UserId, incident: &Incident) -> Option<u8> {
+    let levels = state.policies.get(&incident.policy)?.rules.len();
+    let level = state.escalation_level(incident);
+    let next = if usize::from(level) < levels { level + 1 } else { 1 };
+    (is_assigned(user, incident) && levels > 1 && may_defer(user, incident)).then_some(next)
+}
+
+fn is_assigned(user: UserId, incident: &Incident) -> bool {
+    incident.assignments.iter().any(|it| it.user == user)
+}
+
+fn has_acknowledged(user: UserId, incident: &Incident) -> bool {
+    incident.status == Status::Acknowledged
+        && incident.acknowledgements.iter().any(|it| it.by.user() == Some(user))
+}
+
+/// What a choice of this user changes; `None`: nothing.
+pub(super) fn effect(state: &State, user: UserId, choice: &Choice, incident: &Incident) -> Option<Done> {
+    let asked = incident.responders.iter().find(|it| it.user == user).map(|it| it.reply);
+    match (choice, asked) {
+        // Notes are also written about what is over.
+        (Choice::Note(_), _) => incident.accepts_notes().then_some(Done::Noted),
+        (Choice::Rate(_), _) => Some(Done::Rated),
+        _ if !incident.is_open() => None,
+        (Choice::Join, Some(reply)) => (reply != Reply::Joined).then_some(Done::Joined),
+        (Choice::Decline, Some(reply)) => (reply != Reply::Declined).then_some(Done::Declined),
+        (Choice::Acknowledge | Choice::Join, _) => {
+            (!has_acknowledged(user, incident)).then_some(Done::Acknowledged)
+        }
+        (Choice::Resolve, _) => Some(Done::Resolved),
+        (Choice::Escalate | Choice::Decline, _) => next_level(state, user, incident).map(|_| Done::Escalated),
+        (Choice::Snooze(_), _) => may_defer(user, incident).then_some(Done::Snoozed),
+    }
+}
+
+/// Operations, each of which changes something.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) struct Changes {
+    pub(super) operations: Vec<Operation>,
+    pub(super) done: BTreeSet<Done>,
+}
+
+impl Changes {
+    pub(super) fn add(&mut self, state: &State, user: UserId, choice: &Choice, incidents: &[&Incident]) {
+        let (mut changes, mut snoozed) = (Vec::new(), Vec::new());
+        for known in incidents {
+            let Some(done) = effect(state, user, choice, known) else { continue };
+            self.done.insert(done);
+            let incident = known.number;
+            let change = IncidentChange { if_open: true, ..IncidentChange::of(incident) };
+            let status = |status| IncidentChange { status: Some(status), ..change.clone() };
+            match (choice, done) {
+                (Choice::Note(text), _) => {
+                    self.operations.push(Operation::AddNote { incident, content: text.clone() });
+                }
+                (Choice::Rate(worth_it), _) => {
+                    self.operations.push(Operation::RateIncident { incident, worth_it: *worth_it });
+                }
+                (Choice::Snooze(_), _) => snoozed.push(incident),
+                (Choice::Resolve, _) => changes.push(status(StatusChange::Resolved)),
+                (Choice::Join | Choice::Decline, Done::Joined | Done::Declined) => {
+                    self.operations
+                        .push(Operation::ReplyToRequest { incident, joined: done == Done::Joined });
+                }
+                (Choice::Acknowledge | Choice::Join, _) => changes.push(status(StatusChange::Acknowledged)),
+                (Choice::Escalate | Choice::Decline, _) => {
+                    changes
+                        .push(IncidentChange { escalation_level: next_level(state, user, known), ..change });
+                }
+            }
+        }
+        if !changes.is_empty() {
+            self.operations.push(Operation::UpdateIncidents(changes));
+        }
+        if let (Choice::Snooze(duration), false) = (choice, snoozed.is_empty()) {
+            self.operations.push(Operation::Snooze {
+                incidents: snoozed,
+                duration: *duration,
+                if_open: true,
+            });
+        }
+    }
+}

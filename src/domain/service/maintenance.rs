@@ -1,0 +1,210 @@
+//! Maintenance windows: times in which events are recorded and nobody is paged.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::civil::{Date, Weekday};
+use pd_base::fields::present;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use serde::{Deserialize, Serialize};
+
+use crate::access::actor::Agent;
+use crate::event::expression::Condition;
+use crate::id::{MaintenanceWindowId, ObjectId, ServiceId};
+use crate::object::{Object, object_fields};
+
+/// Limit for weekly windows, so that two occurrences never overlap.
+pub(crate) const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Incidents that open in a window are held until its end, and page then if they still fire.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct MaintenanceWindow {
+    pub id: MaintenanceWindowId,
+    pub description: Arc<str>,
+    /// Empty: all services, limited only by `condition`.
+    pub services: Vec<ServiceId>,
+    /// Limits the window to matching alerts; `None`: all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<Condition>,
+    /// Of a weekly window: the present or the next occurrence.
+    pub start: Timestamp,
+    /// Exclusive.
+    pub end: Timestamp,
+    /// `None`: the window does not repeat.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub weekly: Option<Weekly>,
+    pub created_by: Agent,
+    pub created_at: Timestamp,
+}
+
+impl Object for MaintenanceWindow {
+    object_fields!(Kind::Window, id: MaintenanceWindowId, name: description);
+
+    fn references(&self) -> Vec<ObjectId> {
+        self.services.iter().map(|id| id.object_id()).collect()
+    }
+}
+
+impl MaintenanceWindow {
+    /// Whether it has begun and not yet ended.
+    pub fn is_running(&self, at: Timestamp) -> bool {
+        self.start <= at && at < self.end
+    }
+
+    /// Whether it has ended and does not repeat.
+    pub fn is_past(&self, at: Timestamp) -> bool {
+        self.end <= at && self.weekly.is_none()
+    }
+
+    /// Whether it applies to this service; ignores the condition.
+    pub fn covers(&self, service: ServiceId) -> bool {
+        self.services.is_empty() || self.services.contains(&service)
+    }
+}
+
+/// A weekly repetition, by the local time of a time zone.
+///
+/// A start that the clocks skip moves forward by the skipped time; of one that occurs twice, the first counts. The
+/// duration is elapsed time, even if the clocks change meanwhile.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Weekly {
+    /// An IANA time zone.
+    pub time_zone: Arc<str>,
+    /// 1 is Monday, 7 is Sunday.
+    pub days: Vec<u8>,
+    /// Minutes since midnight.
+    pub minute: u16,
+    /// At most a day.
+    pub duration: Duration,
+    /// No occurrence starts from then on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<Timestamp>,
+}
+
+impl Weekly {
+    /// Start and end of the first occurrence that ends after `at` and does not start before `from`.
+    pub fn next(&self, at: Timestamp, from: Timestamp) -> Option<(Timestamp, Timestamp)> {
+        let zone = Zone::named(&self.time_zone)?;
+        // An occurrence of the day before may reach into this one.
+        let first = zone.civil(at.max(from).minus(WEEKLY_DURATION_MAX)).date();
+        let days = std::iter::successors(Some(first), |day| day.tomorrow().ok()).take(10);
+        let times = days.filter(|day| self.has(day.weekday())).filter_map(|day| self.on(day, &zone));
+        let mut fitting = times.filter(|(start, end)| *end > at && *start >= from);
+        fitting.next().filter(|(start, _)| self.until.is_none_or(|until| *start < until))
+    }
+
+    fn has(&self, day: Weekday) -> bool {
+        u8::try_from(day.to_monday_one_offset()).is_ok_and(|day| self.days.contains(&day))
+    }
+
+    fn on(&self, day: Date, zone: &Zone) -> Option<(Timestamp, Timestamp)> {
+        let (hour, minute) = (i8::try_from(self.minute / 60).ok()?, i8::try_from(self.minute % 60).ok()?);
+        let time = jiff::civil::Time::new(hour, minute, 0, 0).ok()?;
+        let start = zone.instant_after_gap(day.to_datetime(time))?;
+        Some((start, start.plus(self.duration)))
+    }
+}
+
+/// Settings of a window. `None` leaves a field unchanged, or takes the default in a new window.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WindowChange {
+    pub description: Option<Arc<str>>,
+    pub services: Option<Vec<ServiceId>>,
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub condition: Option<Option<Condition>>,
+    /// `None` in a new window: now.
+    pub start: Option<Timestamp>,
+    /// Required unless the window is weekly.
+    pub end: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub weekly: Option<Option<Weekly>>,
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use jiff::tz::TimeZoneDatabase;
+
+    use super::*;
+
+    fn weekly(zone: &str, days: &[u8], time: &str, hours: u64) -> Weekly {
+        let (hour, minute) = time.split_once(':').unwrap();
+        Weekly {
+            time_zone: zone.into(),
+            days: days.to_vec(),
+            minute: hour.parse::<u16>().unwrap() * 60 + minute.parse::<u16>().unwrap(),
+            duration: Duration::from_secs(hours * 3600),
+            until: None,
+        }
+    }
+
+    #[track_caller]
+    fn check(weekly: &Weekly, at: &str, expected: &str) {
+        let at = Timestamp::parse(at).unwrap();
+        let found = weekly.next(at, Timestamp::EPOCH).map(|(start, end)| format!("{start} {end}"));
+        assert_eq!(found.as_deref().unwrap_or("never"), expected, "{weekly:?} after {at}");
+    }
+
+    #[test]
+    fn every_tuesday_night() {
+        let window = weekly("Europe/Berlin", &[2], "22:00", 4);
+        check(&window, "2026-01-05T12:00:00Z", "2026-01-06T21:00:00Z 2026-01-07T01:00:00Z");
+        check(&window, "2026-01-06T23:00:00Z", "2026-01-06T21:00:00Z 2026-01-07T01:00:00Z");
+        check(&window, "2026-01-07T01:00:00Z", "2026-01-13T21:00:00Z 2026-01-14T01:00:00Z");
+        // By local time: an hour earlier in UTC in summer.
+        check(&window, "2026-07-01T00:00:00Z", "2026-07-07T20:00:00Z 2026-07-08T00:00:00Z");
+    }
+
+    #[test]
+    fn on_nights_when_the_clocks_change() {
+        // 02:30 does not exist on 2026-03-29: it begins at 03:30.
+        let window = weekly("Europe/Berlin", &[7], "02:30", 1);
+        check(&window, "2026-03-28T00:00:00Z", "2026-03-29T01:30:00Z 2026-03-29T02:30:00Z");
+        // 02:30 comes twice on 2026-10-25: it begins at the first.
+        check(&window, "2026-10-24T00:00:00Z", "2026-10-25T00:30:00Z 2026-10-25T01:30:00Z");
+        // Four hours are four hours, though the clock shows five.
+        let window = weekly("Europe/Berlin", &[6], "23:00", 4);
+        check(&window, "2026-03-28T00:00:00Z", "2026-03-28T22:00:00Z 2026-03-29T02:00:00Z");
+    }
+
+    #[test]
+    fn it_comes_to_an_end() {
+        let mut window = weekly("UTC", &[1, 3], "08:00", 1);
+        window.until = Timestamp::parse("2026-01-07T08:00:00Z");
+        check(&window, "2026-01-05T00:00:00Z", "2026-01-05T08:00:00Z 2026-01-05T09:00:00Z");
+        check(&window, "2026-01-05T09:00:00Z", "never");
+        let from = Timestamp::parse("2026-02-01").unwrap();
+        window.until = None;
+        let (start, _) = window.next(Timestamp::EPOCH, from).unwrap();
+        assert_eq!(start.to_iso(), "2026-02-02T08:00:00Z");
+    }
+
+    proptest::proptest! {
+        /// In every zone, from any instant of five years: the next one ends later, has the right length, and nothing
+        /// fits between two that follow each other.
+        #[test]
+        fn every_zone_always_has_a_next_one(
+            zone in 0usize..600, hours in 0i64..43_800, minute in 0u16..1440, day in 1u8..=7, other in 1u8..=7,
+        ) {
+            let names: Vec<String> = TimeZoneDatabase::bundled().available().map(|name| name.to_string()).collect();
+            let window = Weekly {
+                time_zone: names[zone % names.len()].as_str().into(),
+                days: vec![day, other],
+                minute,
+                duration: Duration::from_secs(3600),
+                until: None,
+            };
+            let at = Timestamp::from_millis(1_767_225_600_000 + hours * 3_600_000);
+            let (start, end) = window.next(at, Timestamp::EPOCH).unwrap();
+            proptest::prop_assert!(end > at && end == start.plus(window.duration));
+            proptest::prop_assert!(start.since(at) <= Duration::from_secs(8 * 86_400 + 7_200));
+            let (next, _) = window.next(end, Timestamp::EPOCH).unwrap();
+            proptest::prop_assert!(next >= end);
+            proptest::prop_assert_eq!(window.next(start, Timestamp::EPOCH).unwrap().0, start);
+        }
+    }
+}

@@ -1,0 +1,354 @@
+//! The configuration and the incidents that are not yet archived: one value, cheap to clone.
+
+pub mod subscribers;
+pub mod tables;
+
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet, Vector};
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::fact::RememberedClose;
+use crate::access::sign_in::SignIns;
+use crate::access::token::Token;
+use crate::command::CommandResult;
+use crate::event::change_event::ChangeEvent;
+use crate::event::directions::RequestResult;
+use crate::event::routing_key::RoutingKey;
+use crate::event::rule::{Rule, RuleCount, RuleRef, RuleScope};
+use crate::event::sender_order::Marks;
+use crate::event::unapplied::UnappliedLists;
+use crate::event::{DedupKey, EventAddress};
+use crate::format;
+use crate::id::long_ids::{IdShift, LongIds};
+use crate::id::{
+    AlertPosition, EscalationRuleId, HeartbeatId, IdKey, IncidentNumber, IntegrationId, MaintenanceWindowId,
+    ObjectId, PolicyId, ScheduleId, ServiceId, UserId,
+};
+use crate::incident::Timer;
+use crate::incident::action::LastAction;
+use crate::incident::status_update::LateUpdate;
+use crate::incident::unreached::{RetryPace, Unreached};
+use crate::incident::{Alert, Incident};
+use crate::notification::answer::conversation::Conversations;
+use crate::notification::answer::poll::Poll;
+use crate::notification::forward::Forward;
+use crate::notification::forward::queue::Queue;
+use crate::notification::team_channel::TeamChannel;
+use crate::notification::webhook::WebhookSubscription;
+use crate::object::Table;
+use crate::object::tag::Tag;
+use crate::on_call::cover::CoverRequest;
+use crate::on_call::handoff::HandoffNote;
+use crate::on_call::history::History;
+use crate::on_call::policy::EscalationPolicy;
+use crate::on_call::schedule::absence::Absences;
+use crate::on_call::schedule::{Calendar, Feed, Schedule};
+use crate::on_call::shift_notice::ShiftWatch;
+use crate::service::business_service::BusinessService;
+use crate::service::heartbeat::{self, Heartbeat};
+use crate::service::maintenance::MaintenanceWindow;
+use crate::service::{Integration, Service};
+use crate::system::activity::Ledger;
+use crate::system::audit::AuditLog;
+use crate::system::clock_step::ClockCorrection;
+use crate::user::User;
+use crate::user::subscription::WeeklyReport;
+use crate::user::team::Team;
+
+/// All that decisions about incidents depend on.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct State {
+    /// The enabled format; 0 means the first one.
+    pub format: u16,
+    /// `None` until the installation is set up.
+    pub account: Option<Account>,
+    /// Links to incident pages that were created before this are revoked.
+    pub links_revoked_at: Timestamp,
+    /// Doors that the stage reads.
+    pub doors: OrdMap<Uuid, Door>,
+    pub users: Table<User>,
+    pub services: Table<Service>,
+    pub policies: Table<EscalationPolicy>,
+    pub schedules: Table<Schedule>,
+    /// Index of the next target of each round-robin level; 0 if absent.
+    pub round_robin: OrdMap<EscalationRuleId, u32>,
+    pub feeds: Table<Feed>,
+    pub calendars: Table<Calendar>,
+    /// Absences of users, from their calendars.
+    pub absences: Absences,
+    /// Earlier versions of what decides who is on call.
+    pub history: History,
+    pub tokens: Table<Token>,
+    pub routing_keys: OrdMap<RoutingKey, (ServiceId, IntegrationId)>,
+    /// The integrations that take mail, by address in lower case.
+    pub mail_addresses: OrdMap<String, RoutingKey>,
+    /// Opsgenie's integrations, which share their dedup keys.
+    pub sharing_keys: OrdSet<IntegrationId>,
+    /// The latest changes of each service, oldest first.
+    pub change_events: OrdMap<ServiceId, Vector<Arc<ChangeEvent>>>,
+    /// Results of the latest requests with directions. Their ids sort by time.
+    pub request_results: OrdMap<Uuid, Arc<RequestResult>>,
+    /// Open incidents, and resolved ones that are not yet archived.
+    pub incidents: OrdMap<IncidentNumber, Arc<Incident>>,
+    /// The open incident of each open alert.
+    pub open_alerts: OrdMap<(IntegrationId, DedupKey), IncidentNumber>,
+    /// Resolved incidents that are not yet archived, by alert: a trigger may reopen the latest.
+    pub closed_alerts: OrdSet<(IntegrationId, DedupKey, IncidentNumber)>,
+    /// Each user's last action, for an undo.
+    pub last_actions: OrdMap<UserId, Arc<LastAction>>,
+    /// The open incident of each incident key.
+    pub open_keys: OrdMap<(ServiceId, DedupKey), IncidentNumber>,
+    /// When each incident needs a decision.
+    pub timers: OrdSet<(Timestamp, IncidentNumber, Timer)>,
+    /// Resolved incidents to archive, oldest first.
+    pub to_archive: OrdSet<(Timestamp, IncidentNumber)>,
+    /// Triggered incidents that are not held, by assignee.
+    pub waiting: OrdSet<(UserId, IncidentNumber)>,
+    /// Incidents that wait for a retry, because they have reached nobody.
+    pub unreached: Unreached,
+    /// The same as users see it, which includes those whose retry is in progress.
+    pub reached_nobody: OrdSet<IncidentNumber>,
+    pub retry_paces: OrdMap<PolicyId, RetryPace>,
+    pub conversations: Conversations,
+    /// By provider.
+    pub polls: OrdMap<Arc<str>, Poll>,
+    pub open_counts: OrdMap<ServiceId, OpenCount>,
+    /// Recent acknowledges and resolves, by key. They also apply to triggers that were accepted before them but are
+    /// read later.
+    pub recent_closes: OrdMap<(IntegrationId, DedupKey), RememberedClose>,
+    /// The same by time of acceptance, for expiry.
+    pub recent_close_order: OrdSet<(Timestamp, IntegrationId, DedupKey)>,
+    pub order_marks: Marks,
+    pub unapplied: UnappliedLists,
+    /// Recent events by their sender's id, to ignore retries.
+    pub seen_events: OrdSet<Uuid>,
+    /// The same, oldest first, for expiry.
+    pub seen_event_order: Vector<(Timestamp, Uuid)>,
+    /// Results of recent commands, for clients that retry.
+    pub command_results: OrdMap<Uuid, CommandResult>,
+    /// The same, oldest first, for expiry.
+    pub command_records: Vector<CommandRecord>,
+    /// Recent commands by idempotency key.
+    pub idempotency_keys: OrdMap<Arc<str>, Uuid>,
+    /// The last 1,000 quarantined inputs, oldest first.
+    pub quarantine: Vector<Quarantined>,
+    pub quarantined_total: u64,
+    /// Configuration objects ever created; their ids are derived from it.
+    pub objects_total: u64,
+    /// Incidents ever opened.
+    pub incidents_total: u64,
+    /// Pages requested in this epoch.
+    pub pages_total: u64,
+    /// Compiled event rules; empty lists are absent.
+    pub rules: OrdMap<RuleScope, Arc<Vec<Rule>>>,
+    /// Drops and failures of event rules, which no incident shows.
+    pub rule_counts: OrdMap<RuleRef, RuleCount>,
+    /// Events ever dropped by rules.
+    pub dropped_total: u64,
+    /// Incidents that have timers, by `updated_at`.
+    pub timed: OrdSet<(Timestamp, IncidentNumber)>,
+    pub clock_correction: Option<ClockCorrection>,
+    /// Open incidents that page nobody for now.
+    pub held: OrdSet<IncidentNumber>,
+    /// Snoozed incidents with several alerts, which stay open while one of them flaps.
+    pub snoozed_groups: OrdSet<(ServiceId, IncidentNumber)>,
+    /// The open incident that alerts with this key join.
+    pub groups: OrdMap<(ServiceId, Arc<str>), IncidentNumber>,
+    pub windows: Table<MaintenanceWindow>,
+    /// Maintenance windows by end.
+    pub window_ends: OrdSet<(Timestamp, MaintenanceWindowId)>,
+    /// When each recurring window moves to its next occurrence.
+    pub window_timers: OrdSet<(Timestamp, MaintenanceWindowId)>,
+    pub heartbeats: Table<Heartbeat>,
+    pub heartbeat_keys: OrdMap<RoutingKey, HeartbeatId>,
+    /// When each heartbeat is due.
+    pub heartbeat_timers: OrdSet<(Timestamp, HeartbeatId)>,
+    /// Since when `pd` has surely received pings: the last start of a process, or the end of an outage that it noticed.
+    pub up_since: Timestamp,
+    pub teams: Table<Team>,
+    pub team_channels: Table<TeamChannel>,
+    /// The schedules whose handoffs somebody is told of.
+    pub shift_watches: OrdMap<ScheduleId, Arc<ShiftWatch>>,
+    /// When each of them is checked again.
+    pub shift_timers: OrdSet<(Timestamp, ScheduleId)>,
+    pub webhooks: Table<WebhookSubscription>,
+    pub business_services: Table<BusinessService>,
+    pub tags: Table<Tag>,
+    pub forwards: Table<Forward>,
+    pub forward_queues: OrdMap<ObjectId, Queue>,
+    /// Changes of the configuration, oldest first.
+    pub audit: AuditLog,
+    /// Changes ever recorded.
+    pub audit_total: u64,
+    pub ledger: Ledger,
+    /// By number: those whose shifts are ahead or have ended lately, and the latest.
+    pub cover_requests: OrdMap<u32, Arc<CoverRequest>>,
+    /// The latest of each schedule.
+    pub handoff_notes: OrdMap<ScheduleId, Arc<HandoffNote>>,
+    /// The latest that each user was sent.
+    pub weekly_reports: OrdMap<UserId, Arc<WeeklyReport>>,
+    pub sign_ins: OrdMap<UserId, Arc<SignIns>>,
+    /// The latest status updates for archived incidents, numbered from 1.
+    pub late_updates: OrdMap<u64, Arc<LateUpdate>>,
+}
+
+/// A completed or rejected command.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct CommandRecord {
+    pub at: Timestamp,
+    pub id: Uuid,
+    /// The client's key, prefixed with its token's id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idempotency_key: Option<Arc<str>>,
+}
+
+/// Properties of the whole installation.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Account {
+    /// Key of the permutation that turns counters into ids.
+    pub id_key: IdKey,
+    pub founded_at: Timestamp,
+    /// Paged when an escalation reaches nobody else.
+    pub fallback_user: UserId,
+    /// How often it was restored from a backup.
+    pub epoch: u32,
+    /// One for each restore, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub id_shifts: Vec<IdShift>,
+}
+
+impl Account {
+    pub fn long_ids(&self) -> LongIds {
+        LongIds { key: self.id_key, shifts: self.id_shifts.clone() }
+    }
+}
+
+/// A door that the stage reads.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Door {
+    pub process: Uuid,
+    pub opened_at: Timestamp,
+    /// Whether it carries events from an outage buffer. From format 7.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replay: bool,
+}
+
+/// Number of open incidents of a service.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct OpenCount {
+    /// Neither acknowledged nor held.
+    pub triggered: u64,
+    pub acknowledged: u64,
+    /// Triggered, but pages nobody for now.
+    pub held: u64,
+}
+
+/// An input that the rules could not process. It stays in its journal.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Quarantined {
+    pub address: EventAddress,
+    /// Whether it is a command rather than an event.
+    pub command: bool,
+    pub reason: Arc<str>,
+    pub at: Timestamp,
+}
+
+impl State {
+    /// Whether this is an existing installation in a format that the rules no longer run in.
+    pub fn needs_migration(&self) -> bool {
+        self.account.is_some() && format::is_legacy(self.format)
+    }
+
+    /// How often the installation was restored from a backup.
+    pub fn epoch(&self) -> u32 {
+        self.account.as_ref().map_or(0, |account| account.epoch)
+    }
+
+    /// Who is paged when an escalation reaches nobody else; `None` until the installation is set up.
+    pub fn last_resort(&self) -> Option<UserId> {
+        self.account.as_ref().map(|account| account.fallback_user)
+    }
+
+    /// The incidents that are assigned to a user and that nobody has acknowledged, in order.
+    pub fn waiting_for(&self, user: UserId) -> impl Iterator<Item = IncidentNumber> {
+        let all = self.waiting.range((user, IncidentNumber::new(1))..);
+        all.take_while(move |(of, _)| *of == user).map(|(_, number)| *number)
+    }
+
+    pub fn integration(&self, id: IntegrationId) -> Option<(&Arc<Service>, &Integration)> {
+        self.services.referrers(id.object_id()).find_map(|service| Some((service, service.integration(id)?)))
+    }
+
+    pub fn integration_with_key(&self, key: RoutingKey) -> Option<(&Arc<Service>, &Integration)> {
+        let (service, id) = self.routing_keys.get(&key)?;
+        let service = self.services.get(service)?;
+        Some((service, service.integration(*id)?))
+    }
+
+    pub fn alert(&self, at: AlertPosition) -> Option<(&Arc<Incident>, &Alert)> {
+        let incident = self.incidents.get(&at.number)?;
+        Some((incident, incident.alerts.get(at.index as usize)?))
+    }
+
+    /// Whether the objects and event rules are the same as in `old`.
+    pub fn has_same_configuration(&self, old: &State) -> bool {
+        (self.format, &self.account, &self.rules) == (old.format, &old.account, &old.rules)
+            && self.changed_objects(old).next().is_none()
+    }
+
+    /// Whether this event was replayed from an outage buffer.
+    pub fn is_replayed(&self, event: EventAddress) -> bool {
+        self.doors.get(&event.door).is_some_and(|door| door.is_replay)
+    }
+
+    /// The resolved incidents that had this alert and are not archived yet, oldest first.
+    pub fn closed_incidents(
+        &self,
+        integration: IntegrationId,
+        dedup_key: &DedupKey,
+    ) -> impl DoubleEndedIterator<Item = &Arc<Incident>> + use<'_> {
+        let bound = |number| (integration, dedup_key.clone(), IncidentNumber::new(number));
+        let closed = self.closed_alerts.range(bound(0)..=bound(u64::MAX));
+        closed.filter_map(|(.., number)| self.incidents.get(number))
+    }
+
+    /// When the next timer is due.
+    pub fn next_due(&self) -> Option<Timestamp> {
+        let incident = self.timers.get_min().map(|(at, _, _)| *at);
+        let window = self.window_timers.get_min().map(|(at, _)| *at);
+        let shift = self.shift_timers.get_min().map(|(at, _)| *at);
+        [incident, window, self.next_heartbeat_check(), shift, self.next_retry()].into_iter().flatten().min()
+    }
+
+    fn next_retry(&self) -> Option<Timestamp> {
+        self.unreached.due_times(&self.retry_paces).map(|(at, _)| at).min().filter(|_| self.has_format_8())
+    }
+
+    pub(crate) fn next_heartbeat_check(&self) -> Option<Timestamp> {
+        let &(due_at, _) = self.heartbeat_timers.get_min()?;
+        Some(if self.has_format_7() { heartbeat::check_time(due_at, self.up_since) } else { due_at })
+    }
+
+    /// Whether every server runs 0.4.0 or later, so that the facts of that release may be written.
+    pub fn has_format_7(&self) -> bool {
+        self.has_format(format::FORMAT_7)
+    }
+
+    /// The same for 0.5.0.
+    pub fn has_format_8(&self) -> bool {
+        self.has_format(format::FORMAT_8)
+    }
+
+    fn has_format(&self, wanted: u16) -> bool {
+        self.format >= wanted
+    }
+
+    /// When the latest test page was sent that a user has not answered.
+    pub fn unanswered_test(&self, user: UserId) -> Option<Timestamp> {
+        let tests = self.shift_watches.values().flat_map(|watch| &watch.unanswered);
+        tests.filter(|test| test.user == user).map(|test| test.sent_at).max()
+    }
+}

@@ -1,0 +1,88 @@
+//! The objects that receive a message for each incident event that they chose.
+
+use super::State;
+use crate::command::stored_object::StoredObject;
+use crate::id::{ObjectId, TeamId};
+use crate::incident::Incident;
+use crate::incident::event_type::EventType;
+use crate::notification::endpoint::Endpoint;
+use crate::notification::forward::Forward;
+use crate::notification::team_channel::TeamChannel;
+use crate::notification::webhook::{Scope, WebhookSubscription};
+use crate::object::AnyObject;
+
+/// An object that gets a message for each event that it chose.
+pub trait Subscriber: AnyObject {
+    fn endpoint(&self) -> &Endpoint;
+
+    /// Whether it chose this event of the incident, which belongs to these teams.
+    fn wants(&self, event: EventType, incident: &Incident, teams: &[TeamId]) -> bool;
+
+    fn with_endpoint(&self, endpoint: Endpoint) -> Box<StoredObject>;
+}
+
+impl Subscriber for WebhookSubscription {
+    fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    fn wants(&self, event: EventType, incident: &Incident, teams: &[TeamId]) -> bool {
+        let covers = match self.scope {
+            Scope::Account => true,
+            Scope::Service(id) => incident.service == id,
+            Scope::Team(id) => teams.contains(&id),
+        };
+        covers && self.events.iter().any(|name| name.strip_prefix("incident.") == Some(event.into()))
+    }
+
+    fn with_endpoint(&self, endpoint: Endpoint) -> Box<StoredObject> {
+        Box::new(StoredObject::Webhook(Self { endpoint, ..self.clone() }))
+    }
+}
+
+impl Subscriber for Forward {
+    fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    /// It has a queue of its own, so that it takes nothing away from pages.
+    fn wants(&self, _: EventType, _: &Incident, _: &[TeamId]) -> bool {
+        false
+    }
+
+    fn with_endpoint(&self, endpoint: Endpoint) -> Box<StoredObject> {
+        Self { endpoint, ..self.clone() }.stored()
+    }
+}
+
+impl Subscriber for TeamChannel {
+    fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    /// Policies say what is posted there.
+    fn wants(&self, _: EventType, _: &Incident, _: &[TeamId]) -> bool {
+        false
+    }
+
+    fn with_endpoint(&self, endpoint: Endpoint) -> Box<StoredObject> {
+        Self { endpoint, ..self.clone() }.stored()
+    }
+}
+
+impl State {
+    /// The objects that get messages.
+    pub fn subscribers(&self) -> impl Iterator<Item = (ObjectId, &dyn Subscriber)> {
+        let webhooks = self.webhooks.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber));
+        let forwards = self.forwards.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber));
+        webhooks
+            .chain(forwards)
+            .chain(self.team_channels.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber)))
+    }
+
+    pub fn subscriber(&self, id: ObjectId) -> Option<&dyn Subscriber> {
+        let webhook = self.webhooks.get(&id).map(|it| &**it as &dyn Subscriber);
+        let forward = || self.forwards.get(&id).map(|it| &**it as &dyn Subscriber);
+        webhook.or_else(forward).or_else(|| self.team_channels.get(&id).map(|it| &**it as &dyn Subscriber))
+    }
+}

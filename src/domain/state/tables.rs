@@ -1,0 +1,197 @@
+//! Finds the state's table for a type or a kind of object.
+
+use std::sync::Arc;
+
+use imbl::ordmap::DiffItem;
+use pd_base::kind::Kind;
+use serde::Serialize;
+
+use super::State;
+use crate::access::token::Token;
+use crate::command::stored_object::StoredObject;
+use crate::id::ObjectId;
+use crate::notification::forward::Forward;
+use crate::notification::team_channel::TeamChannel;
+use crate::notification::webhook::WebhookSubscription;
+use crate::object::tag::Tag;
+use crate::object::{AnyObject, Object, Table};
+use crate::on_call::policy::EscalationPolicy;
+use crate::on_call::schedule::{Calendar, Feed, Schedule};
+use crate::service::Service;
+use crate::service::business_service::BusinessService;
+use crate::service::heartbeat::Heartbeat;
+use crate::service::maintenance::MaintenanceWindow;
+use crate::user::User;
+use crate::user::team::Team;
+
+/// An object type that has a table in the state.
+pub trait InState: Object {
+    fn table(state: &State) -> &Table<Self>;
+
+    fn table_mut(state: &mut State) -> &mut Table<Self>;
+}
+
+macro_rules! in_state {
+    ($($object:ty => $table:ident,)+) => {$(
+        impl InState for $object {
+            fn table(state: &State) -> &Table<Self> {
+                &state.$table
+            }
+
+            fn table_mut(state: &mut State) -> &mut Table<Self> {
+                &mut state.$table
+            }
+        }
+    )+};
+}
+
+in_state! {
+    BusinessService => business_services,
+    Calendar => calendars,
+    EscalationPolicy => policies,
+    Feed => feeds,
+    Forward => forwards,
+    Heartbeat => heartbeats,
+    MaintenanceWindow => windows,
+    Schedule => schedules,
+    Service => services,
+    Tag => tags,
+    Team => teams,
+    TeamChannel => team_channels,
+    Token => tokens,
+    User => users,
+    WebhookSubscription => webhooks,
+}
+
+impl StoredObject {
+    /// Inserts or replaces the object in its table. Returns whether it is new.
+    pub(crate) fn insert_into(&self, state: &mut State) -> bool {
+        fn insert<T: InState>(state: &mut State, object: &T) -> bool {
+            T::table_mut(state).insert(Arc::new(object.clone())).is_none()
+        }
+        match self {
+            Self::Webhook(webhook) => insert(state, webhook),
+            Self::TeamChannel(channel) => insert(state, channel),
+            Self::Forward(forward) => insert(state, forward),
+            Self::BusinessService(service) => insert(state, service),
+            Self::Tag(tag) => insert(state, tag),
+        }
+    }
+}
+
+/// A table, whatever the kind of its objects.
+pub trait AnyTable {
+    fn object(&self, id: ObjectId) -> Option<&dyn AnyObject>;
+
+    fn count(&self) -> usize;
+
+    fn id_by_unique_key(&self, key: &str) -> Option<ObjectId>;
+
+    /// In order of their ids.
+    fn ids_by_name(&self, name: &str) -> Vec<ObjectId>;
+
+    /// The names of the objects that refer to this one.
+    fn referrer_names(&self, id: ObjectId) -> Vec<&str>;
+
+    /// A function that removes an object from the state's table.
+    fn remover(&self) -> fn(&mut State, ObjectId);
+
+    /// The objects that were created, changed or deleted since, by id.
+    fn changed_since(&self, old: &State) -> Vec<ObjectId>;
+}
+
+impl<T: InState + PartialEq + Serialize> AnyTable for Table<T> {
+    fn object(&self, id: ObjectId) -> Option<&dyn AnyObject> {
+        self.get(&T::Id::from(id)).map(|object| &**object as &dyn AnyObject)
+    }
+
+    fn count(&self) -> usize {
+        self.len()
+    }
+
+    fn id_by_unique_key(&self, key: &str) -> Option<ObjectId> {
+        self.with_unique_key(key).map(|object| object.id().into())
+    }
+
+    fn ids_by_name(&self, name: &str) -> Vec<ObjectId> {
+        self.with_name(name).map(|object| object.id().into()).collect()
+    }
+
+    fn referrer_names(&self, id: ObjectId) -> Vec<&str> {
+        self.referrers(id).map(|object| Object::name(&**object)).collect()
+    }
+
+    fn remover(&self) -> fn(&mut State, ObjectId) {
+        |state, id| _ = T::table_mut(state).remove(&T::Id::from(id))
+    }
+
+    fn changed_since(&self, old: &State) -> Vec<ObjectId> {
+        let changes = T::table(old).diff(self);
+        let ids = changes.map(|change| match change {
+            DiffItem::Add(id, _) | DiffItem::Update { new: (id, _), .. } => *id,
+            DiffItem::Remove(id, _) => *id,
+        });
+        ids.map(Into::into).collect()
+    }
+}
+
+impl State {
+    /// The objects of a kind; `None`: they are not in a table of their own.
+    pub fn table(&self, kind: Kind) -> Option<&dyn AnyTable> {
+        Some(match kind {
+            Kind::User => &self.users,
+            Kind::Team => &self.teams,
+            Kind::TeamChannel => &self.team_channels,
+            Kind::Schedule => &self.schedules,
+            Kind::Policy => &self.policies,
+            Kind::Service => &self.services,
+            Kind::Heartbeat => &self.heartbeats,
+            Kind::Window => &self.windows,
+            Kind::Webhook => &self.webhooks,
+            Kind::Forward => &self.forwards,
+            Kind::BusinessService => &self.business_services,
+            Kind::Tag => &self.tags,
+            Kind::Calendar => &self.calendars,
+            Kind::Feed => &self.feeds,
+            Kind::Token => &self.tokens,
+            Kind::EventRule | Kind::Priority => return None,
+        })
+    }
+
+    /// The objects of a kind that [`StoredObject`] has; of others none.
+    pub(crate) fn stored(&self, kind: Kind) -> Box<dyn Iterator<Item = Box<StoredObject>> + Send + '_> {
+        match kind {
+            Kind::Webhook => {
+                Box::new(self.webhooks.values().map(|it| Box::new(StoredObject::Webhook((**it).clone()))))
+            }
+            Kind::Forward => Box::new(self.forwards.values().map(|it| (**it).clone().stored())),
+            Kind::TeamChannel => Box::new(self.team_channels.values().map(|it| (**it).clone().stored())),
+            Kind::BusinessService => {
+                Box::new(self.business_services.values().map(|business| (**business).clone().stored()))
+            }
+            Kind::Tag => Box::new(self.tags.values().map(|tag| (**tag).clone().stored())),
+            Kind::User
+            | Kind::Team
+            | Kind::Schedule
+            | Kind::Policy
+            | Kind::Service
+            | Kind::Heartbeat
+            | Kind::EventRule
+            | Kind::Window
+            | Kind::Calendar
+            | Kind::Feed
+            | Kind::Token
+            | Kind::Priority => Box::new(std::iter::empty()),
+        }
+    }
+
+    /// The objects that were created, changed or deleted since, in the order of their kinds.
+    pub(crate) fn changed_objects(&self, old: &State) -> impl Iterator<Item = (Kind, ObjectId)> {
+        let tables = Kind::ALL.iter().filter_map(move |kind| Some((*kind, self.table(*kind)?)));
+        tables.flat_map(move |(kind, table)| table.changed_since(old).into_iter().map(move |id| (kind, id)))
+    }
+
+    pub fn object(&self, kind: Kind, id: ObjectId) -> Option<&dyn AnyObject> {
+        self.table(kind)?.object(id)
+    }
+}

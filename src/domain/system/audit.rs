@@ -1,0 +1,168 @@
+//! The audit record: who changed what in the configuration, before and after, field by field.
+//!
+//! Of secrets, contact data and keys it only records that they changed. Each author has a quota, so that nobody can push
+//! out the entries of others by making many changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use imbl::{OrdMap, Vector};
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use strum::IntoStaticStr;
+
+use crate::access::actor::Actor;
+use crate::id::ObjectId;
+
+/// The quota of a manager, an admin or an account token. Before format 8, it was shared by everyone.
+pub const CHANGES_MAX: usize = 5_000;
+/// The quota of any other user.
+pub const RESPONDER_CHANGES_MAX: usize = 500;
+const RETENTION: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+/// Longer values are cut.
+pub(crate) const VALUE_CHARS_MAX: usize = 400;
+
+/// Oldest first.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct AuditLog {
+    changes: Vector<Arc<Change>>,
+    /// By [`Change::author`].
+    counts: OrdMap<Option<ObjectId>, usize>,
+}
+
+/// How many changes are kept.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Quota {
+    Shared(usize),
+    PerAuthor(usize),
+}
+
+impl AuditLog {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Arc<Change>> {
+        self.changes.iter()
+    }
+
+    /// Adds a change from a snapshot.
+    pub(crate) fn restore(&mut self, change: Arc<Change>) {
+        *self.counts.entry(change.author()).or_default() += 1;
+        self.changes.push_back(change);
+    }
+
+    /// Adds a change, and drops those that are too old or exceed the quota.
+    pub(crate) fn record(&mut self, change: Arc<Change>, quota: Quota) {
+        let (author, expired_before) = (change.author(), change.at.minus(RETENTION));
+        self.restore(change);
+        while self.changes.front().is_some_and(|oldest| oldest.at < expired_before) {
+            self.remove(0);
+        }
+        let oldest = match quota {
+            Quota::Shared(max) => (self.changes.len() > max).then_some(0),
+            Quota::PerAuthor(max) if self.counts.get(&author).is_some_and(|count| *count > max) => {
+                self.changes.iter().position(|change| change.author() == author)
+            }
+            Quota::PerAuthor(_) => None,
+        };
+        if let Some(index) = oldest {
+            self.remove(index);
+        }
+    }
+
+    fn remove(&mut self, index: usize) {
+        let author = self.changes.remove(index).author();
+        if let Some(count) = self.counts.remove(&author).filter(|count| *count > 1) {
+            self.counts.insert(author, count - 1);
+        }
+    }
+}
+
+/// One change of one object.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Change {
+    /// Counted from 1.
+    pub number: u64,
+    pub at: Timestamp,
+    pub actor: Actor,
+    /// The token's user, or else the token, if the request acted as someone else. From format 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub made_by: Option<ObjectId>,
+    pub action: AuditAction,
+    /// Type of the object: `user`, `schedule`, …
+    pub kind: Arc<str>,
+    /// `None`: the global event rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<ObjectId>,
+    pub name: Arc<str>,
+    /// Those that changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<Field>,
+}
+
+impl Change {
+    /// Whose quota it counts against: a user's or an account token's. `None`: the server's.
+    pub(crate) fn author(&self) -> Option<ObjectId> {
+        self.made_by.or(self.actor.user.map(|user| user.object_id()))
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, IntoStaticStr)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum AuditAction {
+    Create,
+    Update,
+    Delete,
+}
+
+impl AuditAction {
+    /// As PagerDuty spells it.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
+}
+
+/// A changed field. Values are JSON, cut to `VALUE_CHARS_MAX` characters.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Field {
+    pub name: Arc<str>,
+    /// `None`: not set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before: Option<Arc<str>>,
+    /// `None`: not set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<Arc<str>>,
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    #[test]
+    fn an_author_pushes_out_only_their_own_changes() {
+        let change = |number: u64, user: &str, made_by: Option<&str>| Change {
+            number,
+            at: Timestamp::EPOCH,
+            actor: Actor { user: user.parse().ok(), ..Actor::SERVER },
+            made_by: made_by.map(|id| id.parse().unwrap()),
+            action: AuditAction::Update,
+            kind: "user".into(),
+            object: None,
+            name: "".into(),
+            fields: Vec::new(),
+        };
+        let mut log = AuditLog::default();
+        log.record(Arc::new(change(1, "PANN001", None)), Quota::PerAuthor(2));
+        for number in 2..=300 {
+            log.record(Arc::new(change(number, "PBOB001", None)), Quota::PerAuthor(2));
+        }
+        // An admin who acts as Ann uses up their own quota.
+        for number in 301..=600 {
+            log.record(Arc::new(change(number, "PANN001", Some("PADMIN1"))), Quota::PerAuthor(2));
+        }
+        assert_eq!(log.iter().map(|change| change.number).collect::<Vec<_>>(), [1, 299, 300, 599, 600]);
+        let mut restored = AuditLog::default();
+        log.iter().for_each(|change| restored.restore(Arc::clone(change)));
+        assert_eq!(restored, log);
+    }
+}

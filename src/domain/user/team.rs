@@ -1,0 +1,96 @@
+//! Teams: their members, and the policies and schedules they own. A service belongs to the teams of its escalation
+//! policy, an incident to those of the policy by which it is escalated.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::fields::present;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use strum::VariantArray;
+
+use crate::id::{ObjectId, PolicyId, ScheduleId, TeamId, UserId};
+use crate::object::{Object, object_fields};
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Team {
+    pub id: TeamId,
+    /// Unique, 1 to 100 characters.
+    pub name: Arc<str>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<Arc<str>>,
+    /// Informational: a team inherits nothing from its parent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<TeamId>,
+    /// In order of joining.
+    pub members: Vec<Member>,
+    /// Their services belong to the team, too.
+    pub policies: Vec<PolicyId>,
+    pub schedules: Vec<ScheduleId>,
+    /// How long before each shift its user gets a test page; `None`: not at all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test_before_shift: Option<Duration>,
+    pub created_at: Timestamp,
+}
+
+impl Object for Team {
+    object_fields!(Kind::Team, id: TeamId, name: name);
+
+    fn references(&self) -> Vec<ObjectId> {
+        let members = self.members.iter().map(|member| member.user.object_id());
+        let policies = self.policies.iter().map(|id| id.object_id());
+        let schedules = self.schedules.iter().map(|id| id.object_id());
+        members.chain(policies).chain(schedules).chain(self.parent.map(TeamId::object_id)).collect()
+    }
+}
+
+impl Team {
+    /// Everyone except observers, in order of joining.
+    pub(crate) fn active_members(&self) -> impl Iterator<Item = UserId> {
+        self.members.iter().filter(|member| member.role != TeamRole::Observer).map(|member| member.user)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Member {
+    pub user: UserId,
+    /// Who answers for the team. It gives no rights: those come from the user's own role.
+    pub role: TeamRole,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, VariantArray)]
+#[serde(rename_all = "snake_case")]
+pub enum TeamRole {
+    /// Answers for the team.
+    #[default]
+    Manager,
+    /// Works on its incidents.
+    Responder,
+    /// Follows its incidents.
+    Observer,
+}
+
+/// Settings of a team. `None` leaves a field unchanged.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TeamChange {
+    /// Unique, 1 to 100 characters.
+    pub name: Option<Arc<str>>,
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub description: Option<Option<Arc<str>>>,
+    /// `Some(None)` removes it.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub parent: Option<Option<TeamId>>,
+    /// A new member, or a member with a new role.
+    pub join: Option<Member>,
+    /// A member who leaves.
+    pub leave: Option<UserId>,
+    /// A policy, and whether the team owns it.
+    pub policy: Option<(PolicyId, bool)>,
+    /// A schedule, and whether the team owns it.
+    pub schedule: Option<(ScheduleId, bool)>,
+    /// `Some(None)` switches test pages off.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub test_before_shift: Option<Option<Duration>>,
+}

@@ -1,0 +1,164 @@
+//! Builds the components of a server and connects them.
+
+use std::sync::Arc;
+
+use pd_pipeline::ingest::{Deps, Limits};
+use pd_pipeline::self_monitor::outlook::Outlook;
+use pd_pipeline::stage::{ProcessEnv, ReadBarrier};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use url::Url;
+
+use super::Server;
+use super::intake::{self, Intake};
+use super::pipeline::Pipeline;
+use crate::adapters::latest_state::LocalReplicas;
+use crate::drills::fault_injection::FaultInjector;
+use crate::stages::{self, StageDeps, Stages};
+use crate::startup::data_dir::DataDir;
+use crate::startup::key_guard::KeyGuard;
+use crate::status::StatusSources;
+use crate::status::load::Load;
+use crate::stores::append_timings::AppendTimings;
+use crate::stores::{Stores, disk_space, outage_buffer};
+use crate::systemd::watchdog::Loops;
+use crate::{Error, ServeOptions, background};
+
+/// What a server opens before it builds its components.
+pub(super) struct Resources<'a> {
+    pub(super) data_dir: DataDir,
+    pub(super) stores: Stores,
+    pub(super) world: ProcessEnv,
+    pub(super) url: Url,
+    pub(super) appends: AppendTimings,
+    pub(super) outlook: watch::Sender<Outlook>,
+    pub(super) stage_threads: &'a tokio::runtime::Handle,
+    pub(super) faults: FaultInjector,
+    /// Cancelled once startup has finished.
+    pub(super) started: CancellationToken,
+}
+
+impl Server {
+    /// Only the intake runs when this returns, so that events are accepted while the rest is still loading.
+    pub(super) async fn build(
+        options: &ServeOptions,
+        resources: Resources<'_>,
+    ) -> Result<(Self, Pipeline), Error> {
+        let Resources { data_dir, stores, world, url, appends, outlook, stage_threads, faults, started } =
+            resources;
+        let config = &options.config;
+        let serving = CancellationToken::new();
+        let data_dir = Arc::new(data_dir);
+        let loops = Loops::new(sd_notify::watchdog_enabled(), Arc::clone(&world.clock));
+        let deps = StageDeps {
+            config,
+            data_dir: &data_dir,
+            world: &world,
+            stores: &stores,
+            url: &url,
+            threads: stage_threads,
+            faults: &faults,
+        };
+        let Stages { incidents, notify, wakeup, sender, epoch, store_health, transports, tasks } =
+            stages::build(&deps).await?;
+
+        let barrier = config
+            .store
+            .are_shared()
+            .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&world.clock)));
+        let (publish_closed, closed) = watch::channel(None);
+        let buffer =
+            outage_buffer::open(config.buffer, &options.data, incidents.state.clone(), &world).await?;
+        let deps = Deps {
+            store: Arc::clone(&stores.doors),
+            clock: Arc::clone(&world.clock),
+            ids: Arc::clone(&world.ids),
+            process: world.process,
+            node: data_dir.node.clone(),
+            wakeup: wakeup.clone(),
+            state: incidents.state.clone(),
+            latest: Arc::new(LocalReplicas {
+                incidents: incidents.clone(),
+                notify: notify.clone(),
+                barrier: barrier.clone(),
+                started,
+            }),
+            closed: closed.clone(),
+            buffer: buffer.clone(),
+        };
+        let limits = if options.controls { intake::limits(config) } else { Limits::without_controls() };
+        let Intake { events, commands, door, event_admission, tasks: doors } =
+            Intake::start(&deps, limits, &loops, &faults);
+        disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
+        disk_space::watch_outlook(config, &options.data, &world, outlook.clone());
+        let load = Load::measure(appends, event_admission, Arc::clone(&world.clock), world.shutdown.clone());
+        let (work, heartbeat, job_statuses) = background::background_jobs(
+            config,
+            &world,
+            &stores,
+            &incidents,
+            &notify,
+            (&load, options.pace()),
+        );
+        let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), door, intake: deps };
+        let problem = watch::Sender::new(None);
+        let peers = watch::Sender::default();
+        let sources = Arc::new(StatusSources {
+            incidents: incidents.clone(),
+            notify,
+            intake_problem: closed,
+            buffer,
+            scheduled: job_statuses,
+            load,
+            transports,
+            clock: Arc::clone(&world.clock),
+            node: data_dir.node.clone(),
+            process: world.process.to_string(),
+            started_at: world.clock.now(),
+            stores: config.store.clone(),
+            private_files: data_dir.private(&config.store),
+            kind: stores.kind.clone(),
+            peers: peers.subscribe(),
+            problem: problem.subscribe(),
+            epoch: epoch.subscribe(),
+            stalled_since: Default::default(),
+            accepting_since: Default::default(),
+            messages: Arc::clone(sender.metrics()),
+            failing_channels: Default::default(),
+            active_fault: faults.active.subscribe(),
+            outlook,
+            reload_hint: watch::Sender::new(None),
+            config: watch::Sender::new(Arc::new(config.clone())),
+            shutdown: serving.clone(),
+        });
+        let server = Self {
+            data_dir,
+            world,
+            stores,
+            url,
+            incidents,
+            barrier,
+            key_guard: KeyGuard::default(),
+            sender,
+            events,
+            commands,
+            sources,
+            serving,
+            sending: CancellationToken::new(),
+            recording: CancellationToken::new(),
+            doors,
+            sends: JoinSet::new(),
+            heartbeat,
+            stages: JoinSet::new(),
+            epoch,
+            store_health,
+            problem,
+            peers,
+            refresh_peers: Arc::default(),
+            faults,
+            loops,
+        };
+        Ok((server, pipeline))
+    }
+}
